@@ -40,7 +40,7 @@ Examples:
   $ lattice trace kitchen       follow a device's next message
 
 Exit codes: 0 success, 1 failure, 2 usage error, 3 unreachable or login failed,
-4 refused for safety or lock held, 5 lock lost or card partly written.`;
+4 refused for safety or lock held, 5 lock lost or card partly written, 6 the site differs from its file.`;
 
 /**
  * Adds `lattice help`, and shortens the program's own help to the overview. The other commands are not marked as hidden,

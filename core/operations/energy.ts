@@ -4,6 +4,7 @@ import { QUANTITIES } from '../history/costs/prices.ts';
 import { ROLES } from '../history/meters.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';
 import { meshName } from './devices.ts';
+import { mayWait } from './limits.ts';
 
 const key = z.object({ device: meshName, metric: z.string().min(1, 'name a meter as DEVICE:METRIC').max(256) });
 const date = z.iso
@@ -60,7 +61,10 @@ export const METERS = {
     ...change,
     audit: 'meter.set',
     body: meterSchema
-      .extend({ unit: z.string().min(1).max(32).optional().describe('Sets the unit of a metric that has none.') })
+      .extend({
+        unit: z.string().min(1).max(32).optional().describe('Sets the unit of a metric that has none.'),
+        mayWait,
+      })
       .strict(),
   }),
   remove: operation('POST /meters/remove', "Remove a meter's role.", {

@@ -29,6 +29,7 @@ import { RECOVERY } from './recovery.ts';
 import { REPORTS } from './reports.ts';
 import { SETTINGS } from './settings.ts';
 import { SITE } from './site.ts';
+import { SITE_FILE } from './site-file.ts';
 import { SITES } from './sites.ts';
 import { SSO } from './sso.ts';
 import { TOKENS } from './tokens.ts';
@@ -76,6 +77,7 @@ const AREAS = [
   PRICES,
   METERS,
   SITE,
+  SITE_FILE,
   SITES,
   SSO,
   HUB,

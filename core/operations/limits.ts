@@ -12,3 +12,8 @@ export const storedUnits = z
 
 /** The fields that the requests of alert rules and automations share. */
 export const ruleLimits = { hysteresis: z.union([z.number().min(0), z.string().max(40)]).optional(), storedUnits };
+
+export const mayWait = z
+  .boolean()
+  .optional()
+  .describe('Accepts a metric that its device has not sent yet. A device that has not reported is always accepted.');

@@ -3,7 +3,7 @@ import { operation } from '../clients/gateway-client/index.ts';
 import { metricSettingSchema } from '../protocol/index.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';
 import { meshName, ofDevice } from './devices.ts';
-import { storedUnits, typedLimit } from './limits.ts';
+import { mayWait, storedUnits, typedLimit } from './limits.ts';
 
 const value = z.union([z.number(), z.boolean(), z.string()]).nullable();
 const metricViewSchema = recordSchema(
@@ -25,6 +25,7 @@ const metricViewSchema = recordSchema(
     sinceMs: z.number().optional().describe('The receive time from which the settings apply.'),
     outOfRange: z.int().describe('Values that were outside the valid range, error values, or flagged as invalid.'),
     imported: z.boolean().optional().describe('The device has only stored history, and so no latest value.'),
+    isWaiting: z.boolean().optional().describe('The device has not reported this metric yet.'),
     problem: z.string().optional().describe('Why a formula gives no value.'),
   },
 );
@@ -63,6 +64,10 @@ const addRequestSchema = namedSchema.extend({
   maxAgeMs: maxAgeMs.unwrap().exactOptional(),
   unit: unit.unwrap().exactOptional(),
   label: label.unwrap().exactOptional(),
+  virtual: metricSettingSchema.shape.virtual.describe(
+    'Default: true if the device has no login and no readings, and the formula reads only others.',
+  ),
+  mayWait,
 });
 export type AddRequest = z.output<typeof addRequestSchema>;
 
@@ -106,7 +111,16 @@ export const METRIC_SETTINGS = {
     {
       ...change,
       audit: 'metric.set',
-      body: setRequestSchema.extend({ formula, maxAgeMs, offset: limit, min: limit, max: limit, storedUnits, all }),
+      body: setRequestSchema.extend({
+        formula,
+        maxAgeMs,
+        offset: limit,
+        min: limit,
+        max: limit,
+        storedUnits,
+        all,
+        mayWait,
+      }),
     },
   ),
   add: operation(

@@ -5,6 +5,7 @@ import { faultOf, RATES_MAX } from '../history/costs/rates.ts';
 import { WEEKDAYS } from '../protocol/alerts/alert-selection.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';
 import { meshName } from './devices.ts';
+import { mayWait } from './limits.ts';
 
 const amount = z.number().min(-1e9).max(1e9);
 const time = z.iso.time({ precision: -1, error: 'must be a time such as 06:30' });
@@ -99,7 +100,7 @@ export const PRICES = {
     {
       ...change,
       audit: 'price.set',
-      body: setSchema,
+      body: setSchema.extend({ mayWait }),
     },
   ),
   remove: operation('POST /prices/remove', 'Remove a price.', { ...change, audit: 'price.remove', body: keySchema }),

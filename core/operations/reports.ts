@@ -4,6 +4,7 @@ import { reportSchema } from '../history/report/types.ts';
 import { amountOf } from '../protocol/amounts.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';
 import { UNIT_SYSTEMS } from '../protocol/units/index.ts';
+import { mayWait } from './limits.ts';
 
 const name = z.string().min(1).max(128);
 const month = z.string().regex(/^(?:19[7-9]|2[01]\d)\d-(?:0[1-9]|1[0-2])$/, 'must be a month, such as 2026-11');
@@ -47,7 +48,7 @@ export const REPORTS = {
   addMail: operation('POST /data/report-mails', 'Add or change a monthly e-mail, and send the record that is due.', {
     ...change,
     audit: 'report.mail.add',
-    body: subject.extend({ contact: mail.shape.contact }),
+    body: subject.extend({ contact: mail.shape.contact, mayWait }),
   }),
   removeMail: operation('DELETE /data/report-mails/:id', 'Stop a monthly e-mail.', {
     ...change,

@@ -5,7 +5,15 @@ export { describeSite } from './describe.ts';
 export { type DeviceCertificate, issueDeviceCertificate } from './device-certificates.ts';
 export { readDeviceFile } from './device-file.ts';
 export { grantsOfRow, kindGrants, kindOfAccount } from './device-kinds.ts';
-export { changeLabel, LABELS, LABELS_PREFIX, readLabels, type WritesOfMove, withChange } from './device-labels.ts';
+export {
+  changeLabel,
+  LABELS,
+  LABELS_PREFIX,
+  labelChange,
+  readLabels,
+  type WritesOfMove,
+  withChange,
+} from './device-labels.ts';
 export { deviceSettings } from './device-settings.ts';
 export { callThroughBroker, editDevices } from './devices.ts';
 export { httpSettings } from './http-settings.ts';

@@ -80,6 +80,10 @@ const STATUSES: Partial<Record<ErrorCode, number>> = {
   ARTIFACT_STORE_FULL: 507,
 };
 
+/** Whether a request was at fault, rather than the gateway or what it depends on. */
+export const isRefusal = (error: unknown): boolean =>
+  error instanceof LatticeError && (STATUSES[error.code] ?? (/_INVALID$/.test(error.code) ? 400 : 500)) < 500;
+
 export type ErrorHandler = (error: Error & { statusCode?: number }, request: unknown, reply: FastifyReply) => unknown;
 
 export function describeError(error: unknown): {

@@ -4,6 +4,8 @@ import type { z } from 'zod';
 import type { Sees } from '../../core/auth/index.ts';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../core/base/errors/index.ts';
 import type { Operation, Output, PathParams } from '../../core/clients/gateway-client/index.ts';
+import type { Call } from '../collections/index.ts';
+import { actorOf } from './audit.ts';
 import { checked, type ErrorHandler, sendError } from './errors.ts';
 import { type WriteBack, writtenBack } from './write-back.ts';
 
@@ -47,12 +49,26 @@ interface RouterOptions {
   nestingCode?: ErrorCode;
 }
 
+/** Each HTTP server's operations, for `callAs`. */
+const served = new WeakMap<object, Map<Operation, (request: FastifyRequest) => Promise<unknown>>>();
+
 /** Returns a function that serves an operation: it checks the role and the request's schemas, then calls the handler. */
 export function router(app: FastifyInstance, options: RouterOptions = {}): Route {
   const { assertAdmin = () => requireOperator({}), invalid, errorHandler = sendError, nestingCode } = options;
   const parse = (schema: z.ZodType | undefined, given: unknown): unknown =>
     schema === undefined ? given : checked(schema, given ?? {}, invalid);
-  return (op, handler, writeBack) =>
+  const authorize = (op: Operation, request: FastifyRequest): void => {
+    const isForStaff = op.staff && request.identity?.role === 'staff';
+    if ((op.access === 'operator' || op.access === 'admin') && !isForStaff) requireOperator(request);
+    if (op.access === 'admin' || op.isLocalOnly) assertAdmin(request);
+  };
+  return (op, handler, writeBack) => {
+    served.getOrInsert(app.server, new Map()).set(op, async (request) => {
+      authorize(op, request);
+      const [params, query] = [parse(op.params, request.params), parse(op.query, request.query)];
+      const input = { params, query, body: parse(op.body, request.body), user: request.identity?.username ?? '' };
+      return handler(input as Checked<typeof op>, request, undefined as never);
+    });
     app.route({
       method: op.method,
       url: op.path.slice(app.prefix.length) || '/',
@@ -65,11 +81,7 @@ export function router(app: FastifyInstance, options: RouterOptions = {}): Route
       },
       ...(op.bodyLimit && { bodyLimit: op.bodyLimit }),
       errorHandler,
-      async onRequest(request) {
-        const isForStaff = op.staff && request.identity?.role === 'staff';
-        if ((op.access === 'operator' || op.access === 'admin') && !isForStaff) requireOperator(request);
-        if (op.access === 'admin' || op.isLocalOnly) assertAdmin(request);
-      },
+      onRequest: async (request) => authorize(op, request),
       async handler(request, reply) {
         const [params, query] = [parse(op.params, request.params), parse(op.query, request.query)];
         if (op.method !== 'GET' && 'revision' in Object(request.query) && !(op.query && 'revision' in Object(query)))
@@ -82,6 +94,23 @@ export function router(app: FastifyInstance, options: RouterOptions = {}): Route
         return (await handler(input as Checked<typeof op>, request, reply.code(op.status ?? 200))) ?? {};
       },
     });
+  };
+}
+
+/**
+ * Calls other operations on behalf of an operator's request, with their own checks and audit entries. No hook runs, so a change must audit
+ * itself, and no handler may use its reply.
+ */
+export function callAs(request: FastifyRequest): Call {
+  requireOperator(request);
+  const call = (op: Operation, { params = {}, query = {}, body = {} } = {}) => {
+    const run = served.get(request.server.server)?.get(op);
+    if (!run || (op.audit && !op.isSelfAudited)) throw new Error(`${op.name} cannot be called inside the gateway.`);
+    const given = { params, query, body: JSON.parse(JSON.stringify(body)), method: op.method };
+    const own = { ...given, routeOptions: { config: { operation: op } } };
+    return run(Object.create(request, Object.getOwnPropertyDescriptors(own)));
+  };
+  return Object.assign(call, { actor: actorOf(request) }) as Call;
 }
 
 /** Throws OPERATOR_REQUIRED. */

@@ -3,10 +3,13 @@ import type { Input, Operation, Output, PathParams } from '../../core/clients/ga
 import type { Ref } from './declaration.ts';
 
 /** Runs an operation inside the gateway, as the user who exports or applies. A change must be `isSelfAudited`. */
-export type Call = <Op extends Operation>(
+export type Call = (<Op extends Operation>(
   op: Op,
   input?: { params?: PathParams<Op>; query?: Input<Op, 'query'>; body?: Input<Op, 'body'> },
-) => Promise<Output<Op, 'response'>>;
+) => Promise<Output<Op, 'response'>>) & {
+  /** That user, for the audit entry of a change that has no operation. */
+  actor: Record<string, string>;
+};
 
 /** What a check knows of the site file that is being applied. */
 export interface Plan {
@@ -14,6 +17,7 @@ export interface Plan {
   user: string;
   /** Whether a limit without a unit is in the stored unit, even where people see another. */
   storedUnits: boolean;
+  isPruning: boolean;
   /** Whether the user has accepted a change that deletes readings. */
   isConfirmed: boolean;
   /** The records that a section will have afterwards, by id. */
@@ -33,7 +37,7 @@ export interface Section<T = unknown> {
   idOf?(record: T): string;
   /** The stored records in the declared form, with their secrets in full. */
   read(call: Call): Promise<T[]> | T[];
-  /** Sorts the records for export and writing, where their order matters. Default: by id. */
+  /** Sorts the records for export, where it matters which is written first. Default: by id. */
   order?(records: T[]): T[];
   /**
    * Throws if the write would be refused, and changes nothing. Returns the record as `read` will give it, so that a spelled-out default is

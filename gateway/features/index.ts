@@ -35,6 +35,7 @@ import { reserve } from './reserve/feature.ts';
 import { scopeFacts } from './scope-facts/feature.ts';
 import { sensorList } from './sensor-list/feature.ts';
 import { siteSettings } from './settings/feature.ts';
+import { siteFile } from './site-file/feature.ts';
 import { sites } from './sites/feature.ts';
 import { sso } from './sso/feature.ts';
 import { tokens } from './tokens/feature.ts';
@@ -88,6 +89,7 @@ export const FEATURES: readonly Feature[] = [
   hub,
   uplink,
   recordCheck,
+  siteFile,
   addresses,
   problems,
   polling,

@@ -2,7 +2,7 @@ import type { AccountDirectory, Sees } from '../../core/auth/index.ts';
 import { LatticeError, otherSiteAdvice } from '../../core/base/errors/index.ts';
 import { matchesPattern, nearNames } from '../../core/history/index.ts';
 import { factsOfListed } from '../../core/protocol/devices/listing.ts';
-import { type DeviceFacts, isProbe, matchesWhere } from '../../core/protocol/index.ts';
+import { type DeviceFacts, isProbe, type MetricSetting, matchesWhere } from '../../core/protocol/index.ts';
 import type { SilenceLimit } from '../../core/protocol/liveness/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
 import type { DeviceLimits, Presence } from '../devices/live-state/index.ts';
@@ -172,6 +172,7 @@ export function deviceDirectory(
       return fields === undefined ? limitsOf(entry).whole : limitsOf(entry).device(fields);
     },
     limitsOf,
+    settingOf: (device, metric) => fleet.state.settings.latest(`${ownSite}/${device}`)?.settings.get(metric),
     labels,
     entryIn,
     ofAllSites,
@@ -227,6 +228,8 @@ export interface DeviceDirectory {
   /** How long a device may send nothing; with `fields`, for a rule that reads only those. */
   silenceOf: (entry: DeviceEntry, fields?: readonly string[]) => SilenceLimit;
   limitsOf: (entry: DeviceEntry) => DeviceLimits;
+  /** Also of a device that has not reported. */
+  settingOf: (device: string, metric: string) => MetricSetting | undefined;
   labels: LabelMirror;
   /**
    * Maps a device's present name to the name in its login and topics. Any other name is returned as it is. `site` defaults to this site.

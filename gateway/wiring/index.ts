@@ -14,4 +14,4 @@ export { type OnDemand, onDemand } from './on-demand.ts';
 export { Readings } from './readings.ts';
 export { defineFeature, type Feature, type Needs, type Services } from './services.ts';
 export { localStatus } from './status.ts';
-export { TypedLimits } from './typed-limits.ts';
+export { plannedSetting, TypedLimits } from './typed-limits.ts';

@@ -3,6 +3,7 @@ import { LatticeError } from '../../core/base/errors/index.ts';
 import { type Amount, amountOf } from '../../core/protocol/amounts.ts';
 import { type Selector, selects } from '../../core/protocol/devices/selector.ts';
 import type { Reference } from '../../core/protocol/expression/index.ts';
+import type { MetricSetting } from '../../core/protocol/index.ts';
 import { locationKey } from '../../core/protocol/locations.ts';
 import { metricOf } from '../../core/protocol/metrics.ts';
 import { amountIn, displayUnit } from '../../core/protocol/units/index.ts';
@@ -15,6 +16,7 @@ import {
   type Role,
   storedAmount,
 } from '../../core/protocol/units/limits.ts';
+import type { Plan } from '../collections/index.ts';
 import { limitUnitOf, own } from '../devices/registry/quantity.ts';
 import type { Services } from './services.ts';
 
@@ -36,6 +38,8 @@ interface Options extends Partial<Record<keyof Selector, readonly string[] | und
   sees?: Sees | undefined;
   /** The unit that the same request gives the metric. */
   unit?: string | null | undefined;
+  /** A site file, whose units replace the site's and the metrics' own. */
+  plan?: Plan | undefined;
 }
 
 /** A selection's units are taken from this many of its devices. */
@@ -51,7 +55,7 @@ export class TypedLimits {
   #selected: string[] | undefined;
 
   constructor(site: Parts, options: Options = {}) {
-    [this.#site, this.#options] = [site, options];
+    [this.#site, this.#options] = [site, options.plan?.storedUnits ? { ...options, storedUnits: true } : options];
   }
 
   /** For a rule, whose devices and limits may depend on their labels. */
@@ -203,18 +207,23 @@ export class TypedLimits {
 
   /** Undefined while the settings are not loaded. */
   #system() {
-    const [{ state, record, current }, { user = '' }] = [this.#site.settings, this.#options];
+    const [{ state, record, current }, { user = '', plan }] = [this.#site.settings, this.#options];
+    if (plan) return plan.after<typeof current>('settings').get('')?.units ?? 'metric';
     return state === 'unloaded' ? undefined : (record.unitsOf(user) ?? current.units ?? 'metric');
   }
 
   /** The units in which the selected devices store a metric. Its name decides while none of them has it. */
   #unitsOf({ metric, device }: Reference, mayGuess = true): string[] {
     if (this.#options.unit) return [this.#options.unit];
-    const { entry } = this.#site.devices;
     const having = (metric.startsWith('any ') ? [] : device === undefined ? this.#devices() : [device])
       .filter((name) => this.#options.sees?.(name, metric) !== false)
-      .map((name) => entry(name))
-      .filter((each) => each !== undefined && Object.hasOwn(each.metrics, metric));
+      .flatMap((name) => {
+        const entry = this.#site.devices.entry(name);
+        const unit = plannedSetting({ ...this.#site, plan: this.#options.plan }, name, metric)?.unit;
+        const isReported = entry !== undefined && Object.hasOwn(entry.metrics, metric);
+        if (unit && !(isReported && own(entry.units, metric))) return { units: { [metric]: unit } };
+        return isReported ? entry : [];
+      });
     if (having.length === 0 && !mayGuess && !metricOf(metric.replace('any ', ''))) return [];
     return [...new Set((having.length > 0 ? having : [undefined]).flatMap((each) => limitUnitOf(metric, each) || []))];
   }
@@ -233,12 +242,25 @@ export class TypedLimits {
     const [{ eachName, labels, factsOf }, selector] = [this.#site.devices, this.#selector()];
     if (!selector.devices.join().includes('*')) return [...selector.devices];
     const needsFacts = selector.locations.length > 0 || selector.where !== undefined;
-    this.#selected ??= Iterator.concat(eachName(), labels.devices())
+    const planned = (this.#options.plan?.after<{ device: string }>('metrics') ?? new Map())
+      .values()
+      .map((each) => each.device);
+    this.#selected ??= Iterator.concat(eachName(), labels.devices(), planned)
       .filter((name) => selects(selector, name, needsFacts ? factsOf(name) : undefined))
       .take(DEVICES_MAX)
       .toArray();
     return this.#selected;
   }
+}
+
+/** A metric's settings once a site file is applied, or else at present. */
+export function plannedSetting(
+  { devices, plan }: Pick<Services, 'devices'> & Pick<Options, 'plan'>,
+  device: string,
+  metric: string,
+) {
+  const planned = plan?.after<MetricSetting>('metrics').get(`${device}:${metric}`.normalize());
+  return planned ?? devices.settingOf(device, metric);
 }
 
 const shownUnit = (unit: string | undefined, role: Role | undefined) =>

@@ -116,7 +116,8 @@ function rowOf(view: MetricView): string[] {
   ];
 }
 
-function valueText({ value, unit = '', imported, isEvent }: MetricView): string {
+function valueText({ value, unit = '', imported, isEvent, isWaiting }: MetricView): string {
+  if (isWaiting) return 'waiting';
   if (isEvent) return 'event';
   if (imported) return 'imported';
   return value === null ? 'unavailable' : `${unit ? shortened(value) : value} ${unit}`.trimEnd();

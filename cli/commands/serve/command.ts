@@ -46,6 +46,7 @@ export function addServeCommand(program: Command): void {
       "remove simulated devices, and the demo's alert rules, automation, prices and board",
       false,
     )
+    .option('--apply <file>', 'apply this site file, or the site.yaml of this folder, once the node has started')
     .addOption(encryptionOption())
     .details(`
 Without --join, an empty data folder starts a new site. --json prints one line with addresses and credentials when
@@ -63,6 +64,7 @@ Examples:
   $ lattice serve --listen 0.0.0.0 --zookeeper zk1:2181,zk2:2181,zk3:2181/lattice
   $ lattice serve --listen 0.0.0.0 --floating-address 192.168.1.50
   $ lattice serve --listen 0.0.0.0 --ack replicated
+  $ lattice serve --apply site.yaml
   $ lattice serve --join TOKEN
   $ lattice serve --join TOKEN --replace node-3
   $ lattice serve --join TOKEN --roles broker,gateway

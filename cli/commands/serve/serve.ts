@@ -27,6 +27,7 @@ interface ServeOptions extends NodeChoice {
   data: string;
   json: boolean;
   removeDemo?: boolean;
+  apply?: string | undefined;
   replace?: string | undefined;
   encryptionKeyFile?: string | undefined;
 }
@@ -82,6 +83,7 @@ async function runNode(
   // A restore from the console may have made it a trial copy since the process started.
   await confineTrial(dataDir);
   const isJoining = options.join !== undefined && !hasSecrets(dataDir);
+  const isNew = !existsSync(nodeFile(dataDir, 'node.json'));
   let replaced: string | undefined;
   const chooseReplaced: NodeChoice['chooseReplaced'] = async (offline) => {
     replaced = await (await import('./replace.ts')).chooseReplaced(offline, options.replace);
@@ -122,6 +124,8 @@ async function runNode(
         await (await import('./adopt-backups.ts'))
           .adoptBackups(dataDir)
           .catch((error) => tell(`Choose the folder of \`lattice backups\` again: ${messageOf(error)}`));
+      if (options.apply !== undefined)
+        await (await import('./apply-at-start.ts')).applyAtStart(dataDir, options.apply, isNew, tell, stopped.signal);
       if (!options.removeDemo) return true;
       const { removeDemo } = await import('./remove-demo.ts');
       tell(await removeDemo(dataDir, stopped.signal).catch((error) => `The demo was not removed: ${messageOf(error)}`));

@@ -5,7 +5,9 @@ import type { Command } from '../../arguments/lattice-command.ts';
 export function addSiteCommands(program: Command): void {
   const site = program
     .command('site')
-    .description("show and change the site's time zone, units, retention, contact and public URL")
+    .description(
+      "show and change the site's time zone, units, retention, contact and public URL, and export its records",
+    )
     .details('\nExamples:\n  $ lattice site show\n  $ lattice site set --time-zone Europe/Berlin');
   meshOptions(site.command('show'))
     .description("show the settings, and each node's version and disk use")
@@ -38,6 +40,20 @@ Examples:
   $ lattice site set --allowed-origin https://app.example http://localhost:5173
   $ lattice site set --public-url default`)
     .run(async (options) => (await load()).setSite(options));
+  meshOptions(site.command('export'))
+    .description('write the settings, rules, boards, users and other records as YAML, for `lattice apply`')
+    .argument('[folder]', 'gets site.yaml, its JSON Schema and the codecs (default: print only the YAML)')
+    .details(`
+The export has no readings, state or secrets. Files of the same names in the folder are replaced. See docs/site-file.md.
+
+Examples:
+  $ lattice site export farm
+  $ lattice site export`)
+    .run(async (options, folder) => (await import('./site-file.ts')).exportSite(options, folder));
+  meshOptions(site.command('waiting'))
+    .description('list the records that name a device or metric that has not reported')
+    .details('\nExamples:\n  $ lattice site waiting\n  $ lattice site waiting --json')
+    .run(async (options) => (await import('./site-file.ts')).listWaiting(options));
   meshOptions(site.command('checklist'))
     .description("list a new site's first steps, and which are done")
     .option('--dismiss', "remove them from the console's Home", false)
@@ -57,6 +73,21 @@ Examples:
   $ lattice site separate
   $ lattice site separate --data second-shop --yes`)
     .run(async (options) => (await import('../../offline/separate/separate.ts')).separate(options));
+  meshOptions(program.command('apply'))
+    .description('make the site match a YAML file, such as `lattice site export` writes')
+    .argument('[file]', 'the file, or a folder with a site.yaml (default: this folder)')
+    .option('--dry-run', 'only show the difference; exit code 6 if there is one', false)
+    .option('--prune', "also remove the records that the file's sections lack; readings always stay", false)
+    .option('--yes', 'confirm a shorter retention', false)
+    .details(`
+The whole file is checked first; an error names its line, and nothing changes (exit code 2). If a run is interrupted,
+repeat it. Write a secret as { fromEnv: NAME } or { fromFile: PATH }. See docs/site-file.md.
+
+Examples:
+  $ lattice apply farm --dry-run
+  $ lattice apply farm
+  $ lattice apply farm/site.yaml --prune --json`)
+    .run(async (options, file) => (await import('./site-file.ts')).applyCommand(options, file));
 }
 
 const load = () => import('./site.ts');

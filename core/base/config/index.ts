@@ -1,1 +1,1 @@
-export { loadConfig, parseConfig } from './load.ts';
+export { loadConfig, parseConfig, parseYaml } from './load.ts';

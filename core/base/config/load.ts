@@ -27,14 +27,8 @@ export function loadConfig<Schema extends z.ZodType>(
   return parseConfig(text, schema, file, code);
 }
 
-/** Like loadConfig, for text. `source` names it in error messages, and `withLines` adds line numbers to their paths. */
-export function parseConfig<Schema extends z.ZodType>(
-  text: string,
-  schema: Schema,
-  source: string,
-  code: ErrorCode = 'CONFIG_INVALID',
-  { withLines = false } = {},
-): z.output<Schema> {
+/** Parses YAML. `lineOf` finds the line of a value, or else of the nearest one that holds it. Throws `code`. */
+export function parseYaml(text: string, source: string, code: ErrorCode = 'CONFIG_INVALID') {
   const lineCounter = new LineCounter();
   const document = parseDocument(text, { prettyErrors: true, lineCounter });
   const invalid = (faults: string[]): LatticeError =>
@@ -49,19 +43,30 @@ export function parseConfig<Schema extends z.ZodType>(
     throw invalid([error instanceof RangeError ? TOO_DEEP : messageOf(error)]);
   }
   if (isNestedDeeper(value)) throw invalid([TOO_DEEP]);
+  const lineOf = (path: PropertyKey[]): number | undefined => {
+    const node = document.getIn(path, true);
+    if (isNode(node) && node.range) return lineCounter.linePos(node.range[0]).line;
+    return path.length > 0 ? lineOf(path.slice(0, -1)) : undefined;
+  };
+  return { value, lineOf, invalid };
+}
+
+/** Like loadConfig, for text. `source` names it in error messages, and `withLines` adds line numbers to their paths. */
+export function parseConfig<Schema extends z.ZodType>(
+  text: string,
+  schema: Schema,
+  source: string,
+  code: ErrorCode = 'CONFIG_INVALID',
+  { withLines = false } = {},
+): z.output<Schema> {
+  const { value, lineOf, invalid } = parseYaml(text, source, code);
   const result = schema.safeParse(value);
   if (result.success) return result.data;
-  const lineOf = (path: PropertyKey[]): string => {
-    const node = document.getIn(path, true);
-    if (isNode(node) && node.range) return `line ${lineCounter.linePos(node.range[0]).line}, `;
-    return path.length > 0 ? lineOf(path.slice(0, -1)) : '';
-  };
+  const placeOf = (path: PropertyKey[]): string => (withLines && lineOf(path) ? `line ${lineOf(path)}, ` : '');
   throw invalid(
     result.error.issues
       .flatMap(withRemedies)
-      .map(
-        ({ path, message }) => `${withLines ? lineOf(path) : ''}${path.map(String).join('.') || '(top)'}: ${message}`,
-      ),
+      .map(({ path, message }) => `${placeOf(path)}${path.map(String).join('.') || '(top)'}: ${message}`),
   );
 }
 

@@ -1,6 +1,15 @@
 import { codeOf, LatticeError, messageOf } from './lattice-error.ts';
 
-export const EXIT = { ok: 0, failed: 1, usage: 2, unreachable: 3, refused: 4, lockLost: 5, unfinished: 5 } as const;
+export const EXIT = {
+  ok: 0,
+  failed: 1,
+  usage: 2,
+  unreachable: 3,
+  refused: 4,
+  lockLost: 5,
+  unfinished: 5,
+  drift: 6,
+} as const;
 
 export function exitCodeOf(error: unknown): number {
   if (!(error instanceof LatticeError)) return EXIT.failed;

@@ -41,6 +41,7 @@ const reasons = z.discriminatedUnion('kind', [
   fact('condition', { state: z.enum(['holds', 'pending', 'clear']), ...readings }),
   z.object({ kind: z.enum(['minOn', 'minOff']), ...readings }),
   fact('manual', { by: z.string() }),
+  fact('awaitsSwitch', { device: z.string() }),
   fact('noInput', inputs),
   fact('loop', { changes: z.number() }),
   fact('suspended', { obstacle }),

@@ -106,6 +106,7 @@ export const automationSchema = recordSchema(
     ...switchStateSchema.shape,
     createdBy: z.string(),
     shown: shownLimitsSchema,
+    isWaiting: z.boolean().optional().describe('It does not run yet, since the device of its switch has not reported.'),
     /** The gateway could not check its saved copy of the rule against the KV store. */
     isUnconfirmed: z.boolean().optional(),
     /** The switch goes off at most this long after Lattice fails, by `deviceTimerMs` or its default. Absent without a timer. */

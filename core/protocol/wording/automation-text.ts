@@ -87,6 +87,7 @@ const SAVED_COPY = 'This node has no quorum, and uses its saved copy, which may 
 
 export const SENTENCES: { [Kind in AutomationFact['kind']]: Sentence<Kind> } = {
   notStarted: () => 'not started',
+  awaitsSwitch: (fact, lookup) => `waiting until ${deviceName(fact, lookup)} has reported`,
   onSchedule: () => 'on schedule',
   offSchedule: () => 'outside its schedule',
   minOn: (fact, lookup) => withReadings('minimum on time', fact, lookup),

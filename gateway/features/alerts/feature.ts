@@ -18,6 +18,7 @@ import { savedSchema } from './engine/fallback.ts';
 import { AlertService, clockFindings, fillAlertMetrics } from './index.ts';
 import { EventArchive } from './past/archive.ts';
 import { alertRoutes } from './routes.ts';
+import { alertSections } from './section.ts';
 import { alarmAfterMs } from './setup/silence-limits.ts';
 
 declare module '../../wiring/feature.ts' {
@@ -77,6 +78,7 @@ export const alerts = defineFeature({
     return {
       provides: { alerts: service },
       routes: (app) => alertRoutes(app, service, site.devices.inPath, site),
+      sections: alertSections(service, site),
       observe(batch, from, to) {
         engine.watcher.noteEvents(batch, from, to);
         engine.excursions.note(batch, from, to);

@@ -273,9 +273,14 @@ export class AlertService {
 
   async add(request: RuleRequest, by: string, revision?: string): Promise<AlertRule> {
     await this.contacts.check(...contactsOf(request));
+    return this.#started(await this.#book.add(this.completed(request), by, revision));
+  }
+
+  /** Adds what follows from the site's devices to a request. */
+  completed(request: RuleRequest): RuleRequest {
     const forMs =
       request.forMs ?? this.#silentForMs(request.when, [request.device ?? [], request.devices ?? []].flat());
-    return this.#started(await this.#book.add({ ...request, forMs }, by, revision));
+    return { ...request, forMs };
   }
 
   async preview(request: AlertPreviewRequest, store: Pick<PreviewOptions, 'source' | 'isCancelled'>) {

@@ -5,7 +5,7 @@ import { checkThreshold, readsField } from '../alerts/core/index.ts';
 import { refuse } from './actions.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
 import { storedTopic } from './core/route.ts';
-import { keyOf, type Rule, switchName, type Target } from './core/rule.ts';
+import { keyOf, type Rule, switchName, switchOfRule, type Target } from './core/rule.ts';
 import { Schedule } from './core/schedule.ts';
 
 /** What a plug measures of its own load, and so changes when it switches. */
@@ -19,7 +19,7 @@ export function checkRule(rule: Rule, timeZone: string): void {
   const hasOwnInputs = threshold?.inputs.some(({ device }) => device === undefined) ?? false;
   if (when === undefined && cron === undefined && between.length === 0)
     refuse(phrase`Give --when, --at, --between or --cron.`);
-  if (target === undefined && rule.onEnter.length + rule.onLeave.length === 0)
+  if (!switchOfRule(rule) && rule.onEnter.length + rule.onLeave.length === 0)
     refuse(phrase`Give --switch, --on-enter or --on-leave.`);
   if (threshold?.attributes) refuse('Only an alert rule can read an attribute. Write the limit as a number.');
   if (hasOwnInputs && devices.length === 0) refuse(phrase`Name the sensor with --device.`);
@@ -35,8 +35,8 @@ export function checkRule(rule: Rule, timeZone: string): void {
   if (rule.deviceTimerMs) {
     if (finalState(rule) === 'on')
       refuse("A device's timer switches it off, so it cannot be used with the safe state on.");
-    if (target === undefined) refuse(phrase`--device-timer needs --switch.`);
-    checkTimer(target);
+    if (!switchOfRule(rule)) refuse(phrase`--device-timer needs --switch.`);
+    if (target) checkTimer(target);
   }
   if (cron === undefined && rule.moreRuns?.length) refuse(phrase`Further times need a first one in --cron.`);
   if ((cron === undefined) !== (durationMs === undefined))
@@ -68,6 +68,8 @@ export function checkSensors(rule: Rule, directory: Directory & { names(): strin
 /** Why the rule cannot run beside the others: it shares a switch with one, or closes a loop. */
 export function conflictOf(rule: Rule, others: readonly Rule[], directory: Directory): Part[] | undefined {
   for (const other of others) {
+    if (rule.awaitedSwitch !== undefined && rule.awaitedSwitch === other.awaitedSwitch)
+      return [`The automation ${other.label ?? other.name} already waits to switch ${rule.awaitedSwitch}.`];
     const [owner, user] = rule.target !== undefined && commands(other, rule, directory) ? [rule, other] : [other, rule];
     if (owner.target !== undefined && commands(user, owner, directory))
       return phrase`The automation ${other.label ?? other.name} already switches ${switchName(owner.target)}. ${adviceFor(rule, other)}`;

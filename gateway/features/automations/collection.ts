@@ -32,7 +32,8 @@ export const AUTOMATION_RULES: Declaration<Rule> = {
   refs(rule) {
     const threshold = thresholdOf(rule);
     const commanded = [rule.target, ...rule.onEnter, ...rule.onLeave].filter((part) => part && 'device' in part);
-    return [...(threshold ? selectedRefs(rule, threshold) : []), ...(commanded as { device: string }[])];
+    const awaited = rule.awaitedSwitch ? [{ device: rule.awaitedSwitch.split(':')[0] }] : [];
+    return [...(threshold ? selectedRefs(rule, threshold) : []), ...(commanded as { device: string }[]), ...awaited];
   },
   moved: movedRule,
   moveAct: 'automation.move',
@@ -77,6 +78,7 @@ export function movedRule(rule: Rule, move: NameChange, rules: Rule[], switches?
     until: rule.until && movedWhen(rule.until, from, to),
     staleMsByInput: rule.staleMsByInput && Object.fromEntries(Object.entries(rule.staleMsByInput).map(movedInput)),
     target: switches && target?.device === to ? presentTarget(rule, target, rules, switches) : target,
+    awaitedSwitch: rule.awaitedSwitch?.replace(/^[^:]*/, (device) => (device === from ? to : device)),
     onEnter: rule.onEnter.map(renamed),
     onLeave: rule.onLeave.map(renamed),
   };

@@ -10,6 +10,7 @@ import type { ProbeState } from '../alerts/core/index.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from './index.ts';
 import { isConfirmed, SCHEDULE_ERROR_MS_MAX, thisMachine, waitForTimeMs } from './power-cut.ts';
 import { automationRoutes } from './routes.ts';
+import { automationsSection } from './section.ts';
 
 /** How often a doubted time is checked again. */
 const TIME_CHECK_MS = 5_000;
@@ -137,7 +138,10 @@ async function start(site: Given): Promise<Running> {
     author,
     clock,
     log,
-    onRules: (rules) => engine.setRules(rules),
+    onRules(rules) {
+      engine.setRules(rules?.filter(({ awaitedSwitch }) => awaitedSwitch === undefined));
+      void service.startWaiting(rules);
+    },
   });
   site.collections.add(book.collection);
   const stopped = new AbortController();
@@ -153,7 +157,7 @@ async function start(site: Given): Promise<Running> {
       .get(user)
       ?.acl?.deny.some((filter) => filterMatches(filter.replaceAll('%u', user).replace(/[^/]*%c[^/]*/g, '+'), topic)) ??
     false;
-  const service = new AutomationService({
+  const service: AutomationService = new AutomationService({
     engine,
     tap,
     book,
@@ -176,6 +180,7 @@ async function start(site: Given): Promise<Running> {
   return {
     provides: { switches },
     routes: (app) => automationRoutes(app, site, service),
+    sections: [automationsSection(site, { service, book, directory })],
     hasRules: () => engine.isInUse,
     async onEdit(event) {
       if (event.kind === 'replace') await service.endManualOn(event.replacement.ownName, event.move.by);

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { type Clock, delay } from '../../../core/base/time/index.ts';
@@ -7,7 +8,7 @@ import type { AutomationFault } from '../../../core/protocol/automations/automat
 import { OVERRIDE_MS_DEFAULT } from '../../../core/protocol/automations/automation-runs.ts';
 import type * as api from '../../../core/protocol/automations/automations.ts';
 import { AUTOMATIONS_MAX, STALE_MS_DEFAULT } from '../../../core/protocol/automations/automations.ts';
-import type { GatewayStatus } from '../../../core/protocol/index.ts';
+import { type GatewayStatus, isMeshName } from '../../../core/protocol/index.ts';
 import { shortWaitWarning } from '../../../core/protocol/liveness/words.ts';
 import { factText, faultsText } from '../../../core/protocol/wording/automation-text.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
@@ -19,7 +20,7 @@ import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condi
 import { isLeftOn } from './core/controller.ts';
 import { INPUT_DEVICES_MAX, staleMsOf } from './core/inputs.ts';
 import { routedAction, SWITCHING, withRoute } from './core/route.ts';
-import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
+import { isProtected, keyOf, type Request, type Rule, switchKey, switchName, type Target } from './core/rule.ts';
 import { OUTPUTS_MAX } from './core/table.ts';
 import { offeredTimer } from './core/timer.ts';
 import { dryRun } from './dry-run.ts';
@@ -57,6 +58,9 @@ type Devices = Parameters<typeof deviceWarnings>[1]['devices'];
 /** The automation operations of the API. In each method, `by` is the user. Reads and `switch` need no quorum. */
 export class AutomationService {
   readonly #options: AutomationServiceOptions;
+  /** The automations that wait for their switch, each with the reason why it cannot start although its device has reported. */
+  #waiting = new Map<Rule, string | undefined>();
+  #isStarting = false;
 
   constructor(options: AutomationServiceOptions) {
     this.#options = options;
@@ -69,11 +73,11 @@ export class AutomationService {
   view(): api.AutomationsView {
     const { engine, timeZone } = this.#options;
     if (!engine.isLoaded) throw new LatticeError('COORDINATION_UNAVAILABLE', 'The automations cannot be read yet.');
-    const entries = engine.rules.size === 0 ? undefined : this.#entries();
+    const entries = engine.rules.size + this.#waiting.size === 0 ? undefined : this.#entries();
     return {
       timeZone,
       actor: engine.election.actor(engine.nowMs()),
-      automations: [...engine.rules.values()].map((rule) => this.#viewOf(rule, entries)),
+      automations: [...engine.rules.values(), ...this.#waiting.keys()].map((rule) => this.#viewOf(rule, entries)),
       manual: [...engine.table.outputs].flatMap(([key, { mode, target }]) =>
         target === undefined || mode === 'idle' || engine.rules.has(key) ? [] : switchView(engine, target),
       ),
@@ -120,26 +124,28 @@ export class AutomationService {
     });
     const unsaved = engine.saveFault ? problem('AUTOMATION_UNSAVED', undefined, [engine.saveFault]) : [];
     const unregistered = problem('AUTOMATION_FAULT', undefined, this.#options.effects.faults?.() ?? []);
-    return [untimed, faults, unconfirmed, unsaved, unregistered].flat();
+    const stuck = [...this.#waiting].flatMap(([{ name, isPaused }, reason]) =>
+      reason && !isPaused
+        ? problem('AUTOMATION_FAULT', name, [note(`The automation ${name} cannot start: ${reason}`)])
+        : [],
+    );
+    return [stuck, untimed, faults, unconfirmed, unsaved, unregistered].flat();
   }
 
   /** Builds and checks the rule that a request describes. */
-  async #ruleOf({ replace, revision, requireSensors, switch: name, ...request }: Request, by: string): Promise<Rule> {
+  async ruleOf({ replace, revision, requireSensors, switch: name, ...request }: Request, by: string): Promise<Rule> {
     const { book, keys, timeZone, directory } = this.#options;
     const old = revision === undefined ? undefined : existing(await book.rules(), request.name);
     if (old && request.onEnter.length + request.onLeave.length > 0) refuse('An edit cannot change the actions.');
-    const [device, ...output] = name?.split(':') ?? [];
     const [onEnter = [], onLeave = []] = [request.onEnter, request.onLeave].map((texts) =>
       texts.map((text) => withRoute(parseAction(text, keys), directory)),
     );
-    const target =
-      device === undefined
-        ? undefined
-        : this.#targetOf(device, output.join(':') || undefined, by, request.deviceTimerMs);
+    const target = name === undefined ? undefined : this.#switchNamed(name, by, request.deviceTimerMs, requireSensors);
     const rule: Rule = {
       ...request,
       id: randomUUID(),
       target,
+      ...(name !== undefined && !target && { awaitedSwitch: name }),
       onEnter: old?.onEnter ?? onEnter,
       onLeave: old?.onLeave ?? onLeave,
       isPaused: request.isPaused ?? false,
@@ -152,12 +158,59 @@ export class AutomationService {
     };
     for (const part of ['when', 'until'] as const) rule[part] &&= rule[part].replace(/\p{Cc}/gu, ' ').trim();
     if (rule.locations.length > 0 && rule.devices.length === 0) rule.devices = ['*'];
-    if (rule.cron !== undefined && target === undefined) rule.durationMs ??= AGE_MS_MAX;
+    if (rule.cron !== undefined && name === undefined) rule.durationMs ??= AGE_MS_MAX;
     for (const action of [...rule.onEnter, ...rule.onLeave].flatMap((each) => [each, routedAction(each, directory)]))
       if (action.kind === 'publish') this.#checkTopic(action.topic, by);
     checkRule(rule, timeZone);
     if (requireSensors) checkSensors(rule, directory);
     return rule;
+  }
+
+  /** Undefined while the device has sent no reading from which its firmware could be told. Throws SWITCH_UNKNOWN. */
+  #switchNamed(name: string, by: string, timerMs: number | undefined, isRequired = false): Target | undefined {
+    const [{ directory }, [device = '', ...output]] = [this.#options, name.split(':')];
+    try {
+      return this.#targetOf(device, output.join(':') || undefined, by, timerMs);
+    } catch (error) {
+      const isSilent = Object.keys(directory.entry(device)?.metrics ?? {}).length === 0;
+      const isFormerName = directory.nameOf(directory.ownName(device)) !== device;
+      if (isRequired || !isSilent || isFormerName || !isMeshName(device) || codeOf(error) !== 'SWITCH_UNKNOWN')
+        throw error;
+      return undefined;
+    }
+  }
+
+  /**
+   * Gives each waiting automation its switch, once the device has reported. It is called whenever the rules are read, with them if they
+   * have changed. Every gateway may try, since the change is made only to the version that waits.
+   */
+  async startWaiting(changed?: Rule[]): Promise<void> {
+    const { book, directory } = this.#options;
+    if (changed) this.#waiting = new Map(changed.flatMap((rule) => (rule.awaitedSwitch ? [[rule, undefined]] : [])));
+    if (this.#isStarting) return;
+    this.#isStarting = true;
+    const waiting = this.#waiting;
+    for (const known of waiting.keys())
+      try {
+        const { awaitedSwitch = '', ...rule } = known;
+        const target = this.#switchNamed(awaitedSwitch, rule.createdBy, rule.deviceTimerMs);
+        if (target === undefined) continue;
+        if (rule.deviceTimerMs) checkTimer(target);
+        const act = { act: 'automation.start', details: { switch: switchName(target), by: rule.createdBy } };
+        await book.change({ id: rule.name }, act, (rules) => {
+          const stored = rules.find(({ name }) => name === rule.name);
+          if (!isDeepStrictEqual(stored, known)) return stored;
+          const conflict = conflictOf(
+            { ...rule, target },
+            rules.filter((each) => each !== stored),
+            directory,
+          );
+          return conflict === undefined ? { ...rule, target } : refuse(conflict);
+        });
+      } catch (error) {
+        waiting.set(known, messageOf(error).replace(/\.$/, ''));
+      }
+    this.#isStarting = false;
   }
 
   /** An automation as the KV store has it, and its actions as they were written, which includes their secrets. */
@@ -174,12 +227,12 @@ export class AutomationService {
 
   async preview(request: Request, by: string, store: Pick<ReplayOptions, 'source' | 'isCancelled'>) {
     const toMs = Math.floor(this.#options.clock.wallMs());
-    return replay(await this.#ruleOf(request, by), { ...this.#options, ...store, toMs });
+    return replay(await this.ruleOf(request, by), { ...this.#options, ...store, toMs });
   }
 
   async add(request: Request, by: string, revision = request.revision): Promise<api.Automation> {
     const { book, directory, engine } = this.#options;
-    const rule = await this.#ruleOf(request, by);
+    const rule = await this.ruleOf(request, by);
     const { state, sinceMs, reason, reasonFact, reported, problem, problemFacts, ...rest } = ruleView(engine, rule, []);
     const { warnings, warningFacts, createdBy, isUnconfirmed, offAfterMs, ...settings } = rest;
     await book.change(
@@ -257,7 +310,7 @@ export class AutomationService {
     run: 'enter' | 'leave' | undefined,
   ): Promise<api.AutomationTest> {
     const { engine, effects, directory } = this.#options;
-    const rule = existing([...engine.rules.values()], name);
+    const rule = existing([...engine.rules.values(), ...this.#waiting.keys()], name);
     const outcome = dryRun(rule, values, this.#options);
     const results = (run === undefined ? [] : run === 'enter' ? rule.onEnter : rule.onLeave).map((action) =>
       effects
@@ -401,6 +454,7 @@ export class AutomationService {
   }
 
   async #applied(rule: Rule): Promise<void> {
+    if (rule.awaitedSwitch !== undefined) return;
     const { outputs } = this.#options.engine.table;
     await this.#until(() => outputs.get(keyOf(rule))?.rule?.id === rule.id);
     if (rule.isPaused) await this.#confirmed(rule);
@@ -443,6 +497,8 @@ export class AutomationService {
       : [];
     if (threshold) notes.push(...hysteresisWarnings(threshold, rule.hysteresis));
     const warnings = notes.map(note);
+    const obstacle = this.#waiting.entries().find(([each]) => each.id === rule.id)?.[1];
+    if (obstacle) warnings.push(note(`It cannot start: ${obstacle}.`));
     if (engine.isUnconfirmed) warnings.push({ kind: 'savedCopy' });
     const timerProblem = this.#timerProblem(rule);
     const timer = this.#timerOf(target);

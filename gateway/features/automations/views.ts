@@ -11,7 +11,7 @@ import { actionText } from './actions.ts';
 import { AUTOMATION_RULES } from './collection.ts';
 import { fewInputs } from './core/condition.ts';
 import { overrideEndMs } from './core/controller.ts';
-import { keyOf, onOff, type Rule, switchKey, switchName, type Target } from './core/rule.ts';
+import { keyOf, onOff, type Rule, switchKey, switchName, switchOfRule, type Target } from './core/rule.ts';
 import { timerFor } from './core/timer.ts';
 import type { Engine } from './engine.ts';
 
@@ -109,17 +109,33 @@ export function switchView(engine: Engine, target: Target): SwitchView {
 }
 
 export function ruleView(engine: Engine, rule: Rule, warnings: AutomationFault[]): Automation {
-  const { id, resumeId, moved, formerNames, holdsStates, syntax, target, onEnter, onLeave, ...settings } = rule;
+  const {
+    id,
+    resumeId,
+    moved,
+    formerNames,
+    holdsStates,
+    syntax,
+    target,
+    awaitedSwitch,
+    onEnter,
+    onLeave,
+    ...settings
+  } = rule;
   const { inputs } = engine.table;
   const named = inputs.named(target);
   return {
     ...settings,
     staleMs: inputs.longestStaleMs(rule),
     revision: revisionOf(rule, AUTOMATION_RULES),
-    switch: target && switchName(target),
+    switch: switchOfRule(rule),
     onEnter: onEnter.map(actionText),
     onLeave: onLeave.map(actionText),
     ...stateView(engine, keyOf(rule), target),
+    ...(awaitedSwitch && {
+      isWaiting: true,
+      ...reasonFields({ kind: 'awaitsSwitch', device: awaitedSwitch.split(':')[0]! }),
+    }),
     offAfterMs: named && timerFor(named, inputs.entryOf(named), { rule }, rule.maxRunMs)?.ms,
     ...(engine.isUnconfirmed && { isUnconfirmed: true }),
     warnings: warnings.map((fact) => warningText(fact)),

@@ -67,7 +67,7 @@ export interface BoardsOptions extends CollectionDeps {
      * name, which a rename does not change, and `merged` has the login names of the devices that were merged into it.
      */
     atSite(site: string, device: string): { ownName: string; removal: number; merged: string[] } | undefined;
-    isKnown(device: string): boolean | Promise<boolean>;
+    nameOf(ownName: string): string;
     isSimulated(device: string): boolean;
   };
 }
@@ -106,7 +106,7 @@ export class Boards {
     for (const pin of item ? [{ item, isRemoved: false }, ...pins] : pins) {
       // A removed device's pin must not pass to the next device of that name.
       const kept = pin.isRemoved ? known?.pins[indexOf(known.pins, pin.item)] : undefined;
-      board.pins = withPin(board.pins, kept ?? (await this.#newPin(pin.item)));
+      board.pins = withPin(board.pins, kept ?? this.#newPin(pin.item));
     }
     const details = {
       ...item,
@@ -117,6 +117,11 @@ export class Boards {
     const next = (old: Stored): Stored => ({ ...old, units, pins: board.pins });
     await this.#change({ id: board.id, revision }, BOARDS.add.audit, details, next, board);
     return { id: board.id };
+  }
+
+  /** The items as a board would list them. Throws BOARD_INVALID. */
+  checked(items: BoardItem[]): BoardItem[] {
+    return items.reduce((pins: Pin[], item) => withPin(pins, this.#newPin(item)), []).map(({ item }) => item);
   }
 
   rename(target: Target, name: string, actor: Actor): Promise<void> {
@@ -135,7 +140,7 @@ export class Boards {
   }
 
   async pin(target: Target, item: BoardItem, actor: Actor): Promise<void> {
-    const pin = await this.#newPin(item);
+    const pin = this.#newPin(item);
     return this.#changePins(target, BOARDS.pin.audit, { ...item, ...actor }, (pins) => withPin(pins, pin));
   }
 
@@ -236,11 +241,13 @@ export class Boards {
     return { item, ownName, removal: devices.removalOf(ownName), isSimulated: devices.isSimulated(item.device) };
   }
 
-  async #newPin(item: BoardItem): Promise<Pin> {
+  #newPin(item: BoardItem): Pin {
     const { devices } = this.#options;
     const account = item.site && devices.atSite(item.site, item.device);
     if (account) return { item, ownName: account.ownName, removal: account.removal, isSimulated: false };
-    if (!item.site && (await devices.isKnown(item.device))) return this.#pinOf(item);
+    // A pin of a device that does not exist yet goes to the first that gets the name.
+    const successor = devices.nameOf(devices.ownName(item.device));
+    if (!item.site && successor === item.device) return this.#pinOf(item);
     throw new LatticeError('BOARD_INVALID', `There is no device named ${item.device}.`);
   }
 

@@ -6,8 +6,9 @@ import { BOARDS } from '../../../core/operations/boards.ts';
 import { boardSchema, visibleBoards } from '../../../core/protocol/boards.ts';
 import { SIMULATOR } from '../../../core/protocol/index.ts';
 import { actorOf, adminAccess, assertConsole, type Route, refuseMasked, router, writeBack } from '../../api/index.ts';
-import { defineFeature, importedAmong, type Needs, type Running } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { Boards } from './boards.ts';
+import { boardsSection } from './section.ts';
 
 const RETRY_MS = 1_000;
 
@@ -27,7 +28,7 @@ export const boards = defineFeature({ name: 'boards', needs: NEEDS, start });
 
 function start(own: Given): Running {
   const { config, collections } = own;
-  const [{ directory }, { entry, ownName }] = [own.authenticator, own.devices];
+  const [{ directory }, { entry, ownName, nameOf }] = [own.authenticator, own.devices];
   const { assertAdmin } = adminAccess(config);
   const recordOf = (ownName: string) => {
     if (directory.isComplete) return directory.records.get(ownName);
@@ -35,16 +36,13 @@ function start(own: Given): Running {
   };
   const devices = {
     ownName,
+    nameOf,
     removalOf: (ownName: string) => recordOf(ownName)?.removedIssue ?? 0,
     atSite(site: string, device: string) {
       const item = own.connected()?.directory?.devices(site).get(device);
       if (item === undefined || item.removal === null) return undefined;
       return { ownName: item.ownName ?? device, removal: item.removal ?? 0, merged: item.merged ?? [] };
     },
-    isKnown: async (device: string) =>
-      entry(device) !== undefined ||
-      recordOf(ownName(device))?.isRemoved === false ||
-      (await importedAmong(own, [device])).length > 0,
     isSimulated: (device: string) => entry(device)?.meta?.manufacturer === SIMULATOR,
   };
   const all = new Boards({ ...collections.deps, devices, authority: own.authority });
@@ -53,6 +51,7 @@ function start(own: Given): Running {
   void untilDone(own.deps.clock, RETRY_MS, () => all.adoptLinks(), stopped.signal);
   return {
     routes: (app) => serve(router(app, { assertAdmin, invalid }), all, own),
+    sections: [boardsSection(all)],
     tokens: (read) => all.tokens(read),
     stop: () => stopped.abort(),
   };

@@ -23,6 +23,7 @@ import { assertNoTwin } from './known-names.ts';
 import { warnOfNames } from './name-warnings.ts';
 import { reserveName } from './new-name.ts';
 import { deviceRoutes } from './routes.ts';
+import { labelsSection } from './section.ts';
 import { DeviceView } from './view.ts';
 import { viewRoutes } from './view-routes.ts';
 
@@ -131,6 +132,7 @@ function start(parts: Given): Running {
         };
       });
     },
+    sections: [labelsSection(parts)],
     findings: () => state.budget.refused.problems((key) => state.devices.hasReported(key)),
     status: () => ({
       limits: [

@@ -11,13 +11,13 @@ import {
   treeOf,
 } from '../../../core/history/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
-import { METERS } from '../../../core/operations/energy.ts';
+import { METERS, meterSchema } from '../../../core/operations/energy.ts';
 import { storedName } from '../../../core/protocol/index.ts';
 import { revisionQuery } from '../../../core/protocol/records.ts';
 import { actorOf, adminAccess, type Route, router, writeBack } from '../../api/index.ts';
-import { assertRevision, revisionOf, withRevision } from '../../collections/index.ts';
+import { assertRevision, revisionOf, section, withRevision } from '../../collections/index.ts';
 import { factsOf, openSource, storedMetric } from '../../history/index.ts';
-import { defineFeature, type Needs } from '../../wiring/index.ts';
+import { defineFeature, type Needs, plannedSetting } from '../../wiring/index.ts';
 import { openStored, readOnce } from '../consumption/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
 import { balanceOf } from './balance.ts';
@@ -39,8 +39,28 @@ export const energy = defineFeature({
   start: (site) => ({
     routes: (app) =>
       serve(router(app, adminAccess(site.config)), site, quotasOf(app).of('energy balances', BALANCES_MAX)),
+    sections: [metersSection(site)],
   }),
 });
+
+const metersSection = (site: Given) =>
+  section({
+    key: 'meters',
+    follows: ['metrics'],
+    schema: meterSchema.strict(),
+    max: METERS_MAX,
+    idOf: meterId,
+    read: async () => (await site.collections.of(METER_LIST).get()) ?? [],
+    // The order decides which meter bears the standing charge.
+    order: (all) => all,
+    async check(meter, plan) {
+      await checkMeter(site, meter, plannedSetting({ ...site, plan }, meter.device, meter.metric)?.unit, true);
+      return withMeter([...plan.after<Meter>('meters').values()], meter) && meter;
+    },
+    refs: (meter) => [meter],
+    write: (meter, call) => call(METERS.set, { body: { ...meter, mayWait: true } }),
+    remove: ({ device, metric }, call) => call(METERS.remove, { body: { device, metric } }),
+  });
 
 function serve(route: Route, site: Given, running: Quota): void {
   const change = async (act: string, details: Record<string, string>, edit: (all: Meter[]) => Meter[]) => ({
@@ -49,11 +69,11 @@ function serve(route: Route, site: Given, running: Quota): void {
   route(METERS.list, async ({ sees }) => ({ meters: shown(await readMeters(site, sees), sees) }));
   route(
     METERS.set,
-    async ({ body: { unit, ...body }, query }, request) => {
+    async ({ body: { unit, mayWait, ...body }, query }, request) => {
       const access = { ...site.config, clock: site.clock };
       for (const key of body.parent ? [body, body.parent] : [body])
         key.metric = await storedMetric(access, key.device, key.metric, site.devices.entry(key.device)?.metrics);
-      await checkMeter(site, body, unit);
+      await checkMeter(site, body, unit, mayWait);
       const details = {
         meter: meterId(body),
         as: body.role,

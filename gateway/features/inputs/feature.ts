@@ -22,6 +22,7 @@ import type { DeviceEntry } from '../../devices/registry/live-device.ts';
 import { watchOffDelays } from '../../pipeline/ingest/index.ts';
 import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { withoutInvalid } from '../metrics/invalid-values.ts';
+import { inputsSection } from './section.ts';
 import { SiteInputs } from './site-inputs.ts';
 
 declare module '../../wiring/feature.ts' {
@@ -76,6 +77,7 @@ export const inputs = defineFeature({
     return {
       provides: { inputRules: inputs },
       routes: (app) => serve(router(app), site, inputs),
+      sections: [inputsSection(site)],
       findings: () =>
         [...readings.live.registry.devices()].flatMap((live) => {
           if (live.meta?.inputs === undefined || !owns(live.shard)) return [];

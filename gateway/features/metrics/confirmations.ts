@@ -4,6 +4,7 @@ import { OnDemandTimer } from '../../../core/base/time/index.ts';
 import type { UnknownUnit } from '../../../core/operations/metrics.ts';
 import { deviceKey, isProbe, metricSettingSchema } from '../../../core/protocol/index.ts';
 import { sentIn, unitChoices } from '../../../core/protocol/units/assumed.ts';
+import type { Act } from '../../cluster/audit-log/index.ts';
 import type { Declaration } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { DeviceChange } from '../../metrics/index.ts';
@@ -12,7 +13,7 @@ import type { Needs } from '../../wiring/index.ts';
 import { misfitsOf } from './misfits.ts';
 import { refuse } from './site-metrics.ts';
 
-const confirmationSchema = z.object({
+export const confirmationSchema = z.object({
   model: z.string().optional(),
   rule: z.string().optional(),
   metric: z.string(),
@@ -112,10 +113,10 @@ export class Confirmations {
     );
   }
 
-  /** Saves a confirmation, and applies it to the devices that have a guess, or the unit that it replaces. The caller audits it. */
-  async confirm(added: Confirmation): Promise<void> {
+  /** Saves a confirmation, and applies it to the devices that have a guess, or the unit that it replaces. Without `act`, the caller audits it. */
+  async confirm(added: Confirmation, act?: Act): Promise<void> {
     let replaced: Confirmation | undefined;
-    await this.#site.collections.of(CONFIRMED_UNITS).change('', undefined, (all = []) => {
+    await this.#site.collections.of(CONFIRMED_UNITS).change('', act, (all = []) => {
       replaced = all.find((each) => each.metric === added.metric && isSameGroup(each, added));
       return [...all.filter((each) => each !== replaced), added].slice(-CONFIRMATIONS_MAX);
     });

@@ -5,6 +5,7 @@ import { defineFeature, importedAmong, type Needs, type Running } from '../../wi
 import { Confirmations } from './confirmations.ts';
 import { InvalidValues } from './invalid-values.ts';
 import { metricRoutes } from './routes.ts';
+import { metricSections } from './section.ts';
 import { SiteFormulas } from './site-formulas.ts';
 import { SiteMetrics } from './site-metrics.ts';
 
@@ -13,6 +14,8 @@ declare module '../../wiring/feature.ts' {
     metrics: SiteMetrics;
   }
 }
+
+const COMPARED_MAX = 5_000;
 
 const NEEDS = [
   'admin',
@@ -50,6 +53,7 @@ function start(parts: Given): Running {
     storedFields: (device) => fieldsOf({ site, store, clock: admin.clock }, device),
     imported: () => importedAmong(parts),
     storedMetric: (...name) => storedMetric({ site, store, clock: admin.clock }, ...name),
+    namesLike: (device) => (devices.has(device) ? [] : [...devices.everyName().take(COMPARED_MAX)]),
     offlineGateways: () => inspector.offline,
   });
   const forget = (device: string, metric: string): void => {
@@ -71,6 +75,7 @@ function start(parts: Given): Running {
     state,
     metrics,
     device: devices.entry,
+    hasLogin: devices.hasLogin,
     nowMs: () => clock.wallMs(),
     create: (name) =>
       state.noteMeta(site, name, deviceMetaSchema.parse({ name, manufacturer: 'Lattice', model: 'Virtual device' })),
@@ -87,6 +92,7 @@ function start(parts: Given): Running {
   return {
     provides: { metrics },
     routes: (app) => metricRoutes(app, devices.inPath, { metrics, formulas, confirmations }, admin, parts),
+    sections: metricSections(parts, { metrics, formulas, confirmations }),
     observe(batch, from, to) {
       forEachOutOfRange(batch, from, to, (...value) => state.noteOutOfRange(...value));
       confirmations.observe(batch, from, to);

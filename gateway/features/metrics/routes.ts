@@ -60,7 +60,7 @@ export function metricRoutes(
   route(
     METRIC_SETTINGS.set,
     async ({ params, query, user, body: given }, request) => {
-      const { formula, maxAgeMs, storedUnits, all, offset, min, max, ...rest } = given;
+      const { formula, maxAgeMs, storedUnits, all, mayWait, offset, min, max, ...rest } = given;
       const body: SetRequest = rest;
       metrics.assertRevision(deviceOf(params), body.metric, query.revision);
       const { limits, known } = limitsOf(deviceOf(params), body.metric, user, storedUnits, body.unit);
@@ -77,23 +77,27 @@ export function metricRoutes(
           ...(maxAgeMs && { maxAgeMs }),
         };
         const audit: Audit = (change) => auditedRequest(parts, request, { ...params, ...computed }, change);
-        const added = await formulas.add(deviceOf(params), computed, audit);
+        const added = await formulas.add(deviceOf(params), { ...computed, mayWait }, audit);
         if (Object.keys(body).length === 1) return added;
       } else if (maxAgeMs !== undefined) refuse('maxAgeMs needs a formula.');
       body.metric = await metrics.storedNameOf(deviceOf(params), body.metric);
       const { metric, sentIn, label } = body;
       if (all && !sentIn) refuse('Only the unit that a device sends can be set for all devices like it.');
       const group = all ? confirmations.groupOf(deviceOf(params)) : undefined;
-      return metrics.set(deviceOf(params), body, (change) =>
-        auditedRequest(
-          parts,
-          request,
-          { ...params, ...(body as Act['details']), ...(group as Act['details']) },
-          async () => {
-            if (group && sentIn) await confirmations.confirm({ ...group, metric, sentIn, label: label ?? undefined });
-            return change();
-          },
-        ),
+      return metrics.set(
+        deviceOf(params),
+        body,
+        (change) =>
+          auditedRequest(
+            parts,
+            request,
+            { ...params, ...(body as Act['details']), ...(group as Act['details']) },
+            async () => {
+              if (group && sentIn) await confirmations.confirm({ ...group, metric, sentIn, label: label ?? undefined });
+              return change();
+            },
+          ),
+        mayWait,
       );
     },
     metric,
@@ -105,7 +109,7 @@ export function metricRoutes(
       const { limits, known } = limitsOf(deviceOf(params), body.metric, user, storedUnits);
       body.formula = limits.condition(body.formula, known.formula);
       return formulas.add(deviceOf(params), body, (change) =>
-        auditedRequest(parts, request, { ...params, ...body }, change),
+        auditedRequest(parts, request, { ...params, ...(body as Act['details']) }, change),
       );
     },
     metric,

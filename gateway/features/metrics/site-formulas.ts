@@ -2,7 +2,14 @@ import { duration } from '../../../core/base/command/output.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { AddRequest, MetricChanged, MetricView } from '../../../core/operations/metrics.ts';
 import { type ExpressionNode, referenceText, respell, type Value } from '../../../core/protocol/expression/index.ts';
-import { decodeMessage, deviceKey, isMetricName, isProbe, meshTopic } from '../../../core/protocol/index.ts';
+import {
+  decodeMessage,
+  deviceKey,
+  isMetricName,
+  isProbe,
+  type MetricSetting,
+  meshTopic,
+} from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import {
   CLEAR_ALL,
@@ -22,6 +29,7 @@ export interface SiteFormulasOptions {
   state: FormulaState;
   metrics: SiteMetrics;
   device: (name: string) => DeviceEntry | undefined;
+  hasLogin: (name: string) => boolean;
   nowMs: () => number;
   /** Lists a virtual device before its first reading. */
   create: (device: string) => void;
@@ -38,28 +46,48 @@ export class SiteFormulas {
     this.#options = options;
   }
 
-  /** Adds a formula or replaces one. The result has its present value. Throws USAGE, METRIC_UNKNOWN, ACCOUNT_NOT_FOUND. */
-  async add(device: string, request: AddRequest, audit: Audit): Promise<MetricChanged> {
-    const { site, state, metrics, create, guard } = this.#options;
-    const { metric, label, maxAgeMs = null } = request;
+  /**
+   * Checks a formula, and returns the settings that it gives its metric. A site file looks for cycles itself, among the formulas that the
+   * site will have. Throws USAGE, METRIC_UNKNOWN.
+   */
+  planned(
+    device: string,
+    request: Omit<AddRequest, 'maxAgeMs' | 'unit' | 'label'> & MetricSetting,
+    checksCycle = true,
+  ) {
+    const { site, state, metrics, hasLogin } = this.#options;
+    const { metric } = request;
     const text = respell(request.formula, (input) => metrics.nameOf(input.device ?? device, input.metric));
     const formula = compileFormula(deviceKey(site, device), metric, { formula: text });
-    const entry = this.#options.device(device);
-    const reported = Object.keys(entry?.metrics ?? {}).filter(
+    const reported = Object.keys(this.#options.device(device)?.metrics ?? {}).filter(
       (name) => !state.formulas.get({ ...formula.output, metric: name }),
     );
-    this.#check(formula, reported);
-    const virtual = reported.length === 0 && formula.inputs.every(({ key }) => key !== formula.output.key);
+    const cycle = checksCycle && state.formulas.cycleOf(formula);
+    if (cycle)
+      refuse(`The formula would depend on its own result: ${[formula.output, ...cycle].map(nameOf).join(' reads ')}.`);
+    this.#check(formula, reported, request.mayWait);
+    const mayBeVirtual = reported.length === 0 && formula.inputs.every(({ key }) => key !== formula.output.key);
+    const virtual = mayBeVirtual && (request.virtual ?? !hasLogin(device));
     if (virtual && formula.inputs.length === 0)
       refuse(`${device} has not reported, so its formula must read other devices.`);
-    const oldRoot = state.formulas.get(formula.output)?.expression.root;
-    const unit = request.unit ?? unitOf(formula.expression.root) ?? (unitOf(oldRoot) ? null : undefined);
+    const unit = request.unit ?? unitOf(formula.expression.root);
     if (unit) checkUnit(metric, unit, undefined);
+    return { formula, setting: { formula: text, virtual, unit } };
+  }
+
+  /** Adds a formula or replaces one. The result has its present value. Throws USAGE, METRIC_UNKNOWN. */
+  async add(device: string, request: AddRequest, audit: Audit): Promise<MetricChanged> {
+    const { state, metrics, create, guard } = this.#options;
+    const { metric, label, maxAgeMs = null } = request;
+    const { formula, setting } = this.planned(device, request);
+    const { formula: text, virtual } = setting;
+    const entry = this.#options.device(device);
+    const unit = setting.unit ?? (unitOf(state.formulas.get(formula.output)?.expression.root) ? null : undefined);
     const change = { formula: text, virtual: virtual || null, maxAgeMs, unit, label };
     const changed = await metrics.change(device, metric, change, (apply) =>
       guard(device, metric, text, () =>
         audit(() => {
-          if (entry === undefined) create(device);
+          if (entry === undefined && virtual) create(device);
           for (const input of formula.inputs) this.#seed(input);
           return apply();
         }),
@@ -67,15 +95,16 @@ export class SiteFormulas {
     );
     const added = state.formulas.get(formula.output) ?? formula;
     const raw = this.#resultOf(added);
+    const awaited = formula.inputs.find((input) => this.#isAwaited(input));
+    if (awaited) changed.warnings.push(metrics.waitText(deviceOf(awaited), awaited.metric));
     return { ...changed, ...this.explain({ ...changed, value: corrected(added, raw) ?? null, raw: raw ?? null }) };
   }
 
   /** Throws METRIC_UNKNOWN, ACCOUNT_NOT_FOUND, or USAGE for a metric that is not computed or that another formula reads. */
   async remove(device: string, metric: string, audit: Audit): Promise<MetricChanged> {
     const { site, state, metrics, forget } = this.#options;
-    metrics.view(device, metric);
-    const key = deviceKey(site, device);
-    const formula = state.formulas.get({ key, metric });
+    const formula = state.formulas.get({ key: deviceKey(site, device), metric });
+    if (formula === undefined) metrics.view(device, metric);
     if (formula === undefined)
       refuse(`${metric} of ${device} has no formula. \`lattice data delete\` deletes stored values.`);
     const isOwn = state.samples.find(formula.collision) !== undefined;
@@ -95,6 +124,8 @@ export class SiteFormulas {
     if (state.samples.find(formula.collision)) return { ...view, problem: 'the device now reports this name itself' };
     if (view.value !== null) return view;
     const raw = this.#resultOf(formula);
+    const awaited = formula.inputs.find((input) => this.#isAwaited(input));
+    if (awaited && raw === undefined) return { ...view, isWaiting: true, problem: `it waits for ${nameOf(awaited)}` };
     const missing = formula.inputs[this.#valuesOf(formula).indexOf(undefined)];
     const [value = null, tsMs = 0] = (missing && state.samples.find(missing)) ?? [];
     let problem = "an input is text or outside a function's range, or there is a division by zero";
@@ -106,7 +137,12 @@ export class SiteFormulas {
     return { ...view, problem };
   }
 
-  #check(formula: Formula, reported: readonly string[]): void {
+  #isAwaited(input: Input): boolean {
+    const { device, state } = this.#options;
+    return !Object.hasOwn(device(deviceOf(input))?.metrics ?? {}, input.metric) && !state.formulas.get(input);
+  }
+
+  #check(formula: Formula, reported: readonly string[], mayWait = false): void {
     const { state, metrics } = this.#options;
     const { output, inputs, expression } = formula;
     if (!isStorable(output.metric) || isProbe(deviceOf(output)))
@@ -117,9 +153,10 @@ export class SiteFormulas {
       refuse(
         `${deviceOf(output)} already reports ${output.metric}. Choose another name, or correct it with \`lattice metric set\`.`,
       );
-    const cycle = state.formulas.cycleOf(formula);
-    if (cycle) refuse(`The formula would depend on its own result: ${[output, ...cycle].map(nameOf).join(' reads ')}.`);
-    for (const input of inputs) {
+    for (const input of mayWait ? [] : inputs) {
+      // `power@a-power@b` reads a device `a-power`, which is a slip rather than a device to wait for.
+      const isSlip = /-/.test(deviceOf(input)) && expression.text.includes(`${deviceOf(input)}@`);
+      if (this.#options.device(deviceOf(input))?.lastSeenMs === undefined && !isSlip) continue;
       try {
         metrics.view(deviceOf(input), input.metric);
       } catch (cause) {
@@ -142,9 +179,9 @@ export class SiteFormulas {
   }
 
   #seed(input: Input): void {
-    const { state, metrics, nowMs } = this.#options;
+    const { state, nowMs } = this.#options;
     if (state.formulas.watched.get(input.key)?.has(input.metric) && state.samples.find(input)) return;
-    const { metrics: values, lastSeenMs } = metrics.entry(deviceOf(input));
+    const { metrics: values = {}, lastSeenMs } = this.#options.device(deviceOf(input)) ?? {};
     const source = state.formulas.get(input);
     // An input that is itself a formula may not have run yet.
     const value = values[input.metric] ?? (source && corrected(source, this.#resultOf(source)));

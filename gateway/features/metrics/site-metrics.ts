@@ -7,6 +7,7 @@ import {
   convertBetween,
   converterOf,
   deviceKey,
+  isFieldName,
   isRawField,
   isRescaled,
   type MetricChange,
@@ -35,6 +36,8 @@ export interface SiteMetricsOptions {
   imported?: () => Promise<string[]>;
   storedMetric?: (device: string, typed: string, live: object) => Promise<string>;
   offlineGateways?: () => string[];
+  /** Some names among which to look for a device whose name is misspelled; none if it has a login. */
+  namesLike?: (device: string) => string[];
 }
 
 export type Audit = <T>(change: () => Promise<T>) => Promise<T>;
@@ -101,31 +104,65 @@ export class SiteMetrics {
   }
 
   /** Throws USAGE, and as `view` does. */
-  async set(device: string, { metric, ...given }: SetRequest, audit: Audit): Promise<MetricChanged> {
+  async set(device: string, { metric, ...given }: SetRequest, audit: Audit, mayWait = false): Promise<MetricChanged> {
     const live = this.#options.device(device);
     const stored = live && metricsOf(live).includes(metric) ? undefined : await this.#withStored(device);
-    const view = this.view(device, metric, stored);
-    const change = withSentIn(view, given);
-    checkChange(view, change);
-    if (!live && (change.kind ?? change.counter ?? change.unit) === undefined && (change.scale || change.offset))
+    const isImported = !live && stored !== undefined;
+    const isOpen = mayWait || (!stored && live?.lastSeenMs === undefined);
+    const view = isOpen ? this.#view(stored ?? this.#entryOrBlank(device), metric) : this.view(device, metric, stored);
+    const change = this.#checked(view, given);
+    if (
+      isImported &&
+      !mayWait &&
+      (change.kind ?? change.counter ?? change.unit) === undefined &&
+      (change.scale || change.offset)
+    )
       refuse(`${device} has only imported history, which a calibration does not change.`);
     const [unit, stated] = [change.unit, this.#options.statedUnit(device, metric)];
-    // An issue shows that the device has changed its unit, so even a power may be a mislabelled energy.
-    const isDisputed = live?.issues?.some(({ field }) => field === metric);
-    if (typeof unit === 'string') checkUnit(metric, unit, isDisputed ? undefined : stated);
     // `kind` and `counter` both say whether the metric is a counter, so setting only one clears the other.
     const replaced =
       change.kind !== undefined || change.counter !== undefined
         ? { kind: change.kind ?? null, counter: change.counter ?? null }
         : {};
     const changed = await this.change(device, metric, { ...change, ...replaced }, audit);
-    if (!live && [change.scale, change.offset, change.min, change.max].some((each) => typeof each === 'number'))
+    if (isImported) Object.assign(changed, { imported: true, isWaiting: undefined });
+    else if (view.isWaiting && !stored) changed.warnings.push(this.waitText(device, metric));
+    if (isImported && [change.scale, change.offset, change.min, change.max].some((each) => typeof each === 'number'))
       changed.warnings.push(`${device} has only imported history; a calibration or a range applies to live readings.`);
     if (unit && stated && unit !== stated && !metricOf(metric) && convertBetween(1, stated, unit) !== 1)
       changed.warnings.push(
         `${metric} was stored in ${stated}. Its earlier values and the limits of its rules are not converted, and now count as ${unit}.`,
       );
     return changed;
+  }
+
+  /** The settings that a metric would have after they were all replaced by these. Throws USAGE. */
+  planned(device: string, metric: string, setting: MetricSetting): MetricSetting {
+    const view = this.#view(this.#entryOrBlank(device), metric);
+    const change = this.#checked(
+      { ...view, settings: view.settings.sentIn ? { sentIn: view.settings.sentIn } : {} },
+      setting,
+    );
+    return Object.fromEntries(Object.entries(change).filter(([, value]) => value !== null));
+  }
+
+  /** Says that a setting waits, with the names that may have been meant. */
+  waitText(device: string, metric: string): string {
+    const { metrics, lastSeenMs } = this.#entryOrBlank(device);
+    if (lastSeenMs !== undefined)
+      return `This waits until ${device} reports ${metric}.${nearNames(metric, Object.keys(metrics), false)}`;
+    return `This waits until ${device} has reported.${nearNames(device, this.#options.namesLike?.(device) ?? [], false)}`;
+  }
+
+  #checked(view: MetricView, given: MetricChange): MetricChange {
+    const [{ device, metric }, change] = [view, withSentIn(view, given)];
+    if (!isFieldName(metric)) refuse(`${JSON.stringify(metric)} is not a valid metric name.`);
+    checkChange(view, change);
+    // An issue shows that the device has changed its unit, so even a power may be a mislabelled energy.
+    const isDisputed = this.#options.device(device)?.issues?.some(({ field }) => field === metric);
+    if (typeof change.unit === 'string')
+      checkUnit(metric, change.unit, isDisputed ? undefined : this.#options.statedUnit(device, metric));
+    return change;
   }
 
   /** Audits and makes a change that the caller has checked. */
@@ -142,10 +179,15 @@ export class SiteMetrics {
       const views: MetricView[] = [];
       const names = ((await this.#options.imported?.()) ?? []).filter((name) => sees?.(name) !== false);
       for (const name of names.slice(0, IMPORTED_MAX)) views.push(...((await this.listImported(name, sees)) ?? []));
+      for (const name of names.slice(IMPORTED_MAX))
+        views.push(...this.list(name, sees ?? (() => true)).map(asImported));
       return views;
     }
     const entry = this.#options.device(device) ? undefined : await this.#withStored(device).catch(() => undefined);
-    return entry && metricsOf(entry).flatMap((name) => (sees?.(device, name) === false ? [] : this.#view(entry, name)));
+    return (
+      entry &&
+      metricsOf(entry).flatMap((name) => (sees?.(device, name) === false ? [] : asImported(this.#view(entry, name))))
+    );
   }
 
   /** The device's entry with its stored numeric metrics; undefined if there are none. */
@@ -198,24 +240,27 @@ export class SiteMetrics {
       ...(entry.guessedUnits?.includes(metric) && { isUnitAssumed: true }),
       settings,
       sinceMs,
-      ...(!this.#options.device(entry.device) && { imported: true, unit: settings.unit ?? metricOf(metric)?.symbol }),
+      ...(!this.#options.device(entry.device) && { unit: settings.unit ?? metricOf(metric)?.symbol }),
+      ...(own(entry.metrics) === undefined && settings.formula === undefined && { isWaiting: true }),
       outOfRange: own(entry.outOfRange)?.count ?? 0,
       revision: revisionOf(settings),
     };
   }
 }
 
+const asImported = ({ isWaiting: _, ...view }: MetricView): MetricView => ({ ...view, imported: true });
+
 function metricsOf({ metrics, settings }: DeviceEntry): string[] {
   return Object.keys({ ...metrics, ...settings }).sort();
 }
 
 /** Turns `sentIn` into the settings that convert from it. It is kept only where it replaces a guess, since it then holds for the past too. */
-function withSentIn({ metric, settings, isUnitAssumed }: MetricView, change: MetricChange): MetricChange {
+function withSentIn({ metric, settings, isUnitAssumed, isWaiting }: MetricView, change: MetricChange): MetricChange {
   if (change.sentIn)
     return {
       ...sentIn(metric, change.sentIn),
       ...change,
-      sentIn: isUnitAssumed || settings.sentIn ? change.sentIn : null,
+      sentIn: isUnitAssumed || isWaiting || settings.sentIn ? change.sentIn : null,
     };
   return settings.sentIn && (change.scale !== undefined || change.unit !== undefined)
     ? { ...change, sentIn: null }

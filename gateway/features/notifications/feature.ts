@@ -1,6 +1,7 @@
 import { defineFeature } from '../../wiring/index.ts';
 import { type Host, Notifications } from './notifications.ts';
 import { contactRoutes } from './routes.ts';
+import { contactSections } from './section.ts';
 
 declare module '../../wiring/feature.ts' {
   interface Provided {
@@ -46,6 +47,9 @@ export const notifications = defineFeature({
         },
       },
       routes: (app) => service && contactRoutes(app, service),
+      get sections() {
+        return service ? contactSections(service) : [];
+      },
       findings: () => service?.contacts.findings() ?? [],
     };
   },

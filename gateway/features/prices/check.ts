@@ -14,13 +14,16 @@ import {
 } from '../../../core/history/index.ts';
 import type { Meter } from '../../../core/history/meters.ts';
 import type { PriceRequest } from '../../../core/operations/prices.ts';
-import { deviceKey, metricOf, unitInName } from '../../../core/protocol/index.ts';
+import { metricOf, unitInName } from '../../../core/protocol/index.ts';
+import type { Plan } from '../../collections/index.ts';
 import { asExported, isSumOfFlows, sumRefusal } from '../../devices/registry/index.ts';
 import { factsOf, isStoredNumber, storedMetric } from '../../history/index.ts';
-import type { Needs } from '../../wiring/index.ts';
+import { type Needs, plannedSetting } from '../../wiring/index.ts';
 import { withRoles } from './supply.ts';
 
 type Given = Omit<Price, 'per'> & { per?: string | undefined };
+
+type Site = Needs<'devices' | 'state'> & { plan?: Plan };
 
 const TERMS = ['rates', 'winterTime', 'spot', 'meter', 'standing', 'credit'] as const;
 
@@ -53,9 +56,10 @@ export function withKeptTerms(typed: PriceRequest & { from: string }, all: reado
 
 /** Adds the default unit. Throws USAGE if a part of the price could never apply. */
 export async function checkedPrice(
-  site: Needs<'devices' | 'state'>,
+  site: Site,
   typed: Given,
   meters: readonly Meter[] = [],
+  mayWait = false,
 ): Promise<Price> {
   const given = await withStoredNames(site, typed);
   const { quantity, device, metric, meter, standing, credit } = withDefaults(
@@ -66,25 +70,29 @@ export async function checkedPrice(
   if (quantity ? device || metric : !own) refuse('Name either a quantity, or a device and its metric.');
   if (own && meter) refuse("A counter's own price has no other main meter.");
   const [main, exporter] = await Promise.all(
-    [own ?? meter, credit?.meter].map((name) => name && find(site, name, 'counter', meters)),
+    [own ?? meter, credit?.meter].map((name) => name && find(site, name, 'counter', mayWait, meters)),
   );
-  const units = quantity ? UNITS_OF[quantity] : unitsFor(main?.unit ?? '');
+  // What a counter counts is not known until it reports, so the user's word is taken for it.
+  const isUnknown = own && main?.isWaiting && !main.unit;
+  if (isUnknown && !given.per) refuse(`${main.id} has not reported, so name the unit that the amount buys.`);
+  const units = quantity ? UNITS_OF[quantity] : isUnknown ? [given.per as string] : unitsFor(main?.unit ?? '');
   // A counter named like `water_l` has its unit only from that name, so its price is by default for each of its own units.
   const isPerOwnUnit = own && main?.isNamedUnit && (given.per ?? NO_UNIT) === NO_UNIT;
   const per = isPerOwnUnit ? main.unit : (given.per ?? (units[0] as string));
   if (!units.some((unit) => unitFactor(unit, per)))
     refuse(`This price must be per ${units.join(' or ')}, not per ${per}.`);
   for (const one of [meter && main, exporter])
-    if (one && (one.kind === 'measurement' || !unitFactor(one.unit, per))) refuse(`${one.id} does not count ${per}.`);
+    if (one && !one.isWaiting && (one.kind === 'measurement' || !unitFactor(one.unit, per)))
+      refuse(`${one.id} does not count ${per}.`);
   if (standing && !main)
     refuse('Name the main meter, or give it its role, so that the standing charge is counted once.');
   const isPaid = withRoles([{ ...given, per }], meters).some((each) => each.isExport && each.credit);
-  if (credit && !exporter && !isPaid && main?.kind !== 'net')
+  if (credit && !exporter && !isPaid && !main?.isWaiting && main?.kind !== 'net')
     refuse('A credit needs an export meter, or a main meter of the kind net, which runs backwards.');
   if (exporter && ((exporter.kind === 'net' && !exporter.kwPerUnit) || exporter.id === main?.id))
     refuse('An export meter must count only export. Make a net meter the main meter, and name no export meter.');
   for (const spot of [given.spot, credit?.spot]) {
-    if (spot) await find(site, spot, 'metric');
+    if (spot) await find(site, spot, 'metric', mayWait);
     if (spot?.per && !unitFactor(spot.per, per)) refuse(`A price per ${spot.per} cannot be added to one per ${per}.`);
   }
   return { ...given, per };
@@ -102,16 +110,20 @@ async function withStoredNames({ config, clock, devices }: Needs<'devices'>, typ
 }
 
 async function find(
-  { config, clock, devices, state }: Needs<'devices' | 'state'>,
+  site: Site,
   { device, metric }: MetricName,
   noun: string,
+  mayWait: boolean,
   meters: readonly Meter[] = [],
 ) {
-  const entry = devices.entry(device);
-  if (typeof entry?.metrics[metric] !== 'number' && !(await isStoredNumber({ ...config, clock }, device, metric)))
-    refuse(`${device} has no ${noun} ${metric}. ${devices.warning([device])}`.trim());
-  const setting = state.settings.latest(deviceKey(config.site, device))?.settings.get(metric);
+  const [{ config, clock }, entry] = [site, site.devices.entry(device)];
+  const value = entry?.metrics[metric];
+  const isWaiting = typeof value !== 'number' && !(await isStoredNumber({ ...config, clock }, device, metric));
+  if (isWaiting && !((value ?? undefined) === undefined && (mayWait || entry?.lastSeenMs === undefined)))
+    refuse(`${device} has no ${noun} ${metric}.`);
+  const setting = plannedSetting(site, device, metric);
   const facts = factsOf(metric, entry, setting);
+  facts.unit ||= setting?.unit ?? facts.unit;
   // A known metric's price is for the unit that it will have once that is confirmed.
   const own = meaningOf(metric, { ...facts, unit: facts.unit || (metricOf(metric)?.symbol ?? facts.unit) });
   if (noun === 'counter' && entry && isSumOfFlows(metric, entry)) refuse(sumRefusal(device, metric));
@@ -119,6 +131,7 @@ async function find(
   const stated = factsOf(metric, entry && asExported(entry), setting).unit;
   return {
     ...counted,
+    isWaiting,
     kind: counted.kwPerUnit || hasRoleIn(meters, device, metric) ? counted.kind : own.kind,
     id: targetId({ device, metric }),
     isNamedUnit: !stated && !metricOf(metric) && counted.unit === unitInName(metric),

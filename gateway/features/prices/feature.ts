@@ -9,12 +9,16 @@ import { assertRevision, revisionOf, withRevision } from '../../collections/inde
 import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { checkedPrice, withKeptTerms } from './check.ts';
 import { changePrices, PRICE_LIST, readRecord } from './prices.ts';
+import { pricesSection } from './section.ts';
 
 /** Manages the prices from which an export computes costs. A removed device keeps its prices, as it keeps its history. */
 export const prices = defineFeature({
   name: 'prices',
   needs: ['collections', 'devices', 'settings', 'state'],
-  start: (site) => ({ routes: (app) => serve(router(app, adminAccess(site.config)), site) }),
+  start: (site) => ({
+    routes: (app) => serve(router(app, adminAccess(site.config)), site),
+    sections: [pricesSection(site)],
+  }),
 });
 
 function serve(route: Route, site: Needs<'collections' | 'devices' | 'settings' | 'state'>): void {
@@ -26,13 +30,18 @@ function serve(route: Route, site: Needs<'collections' | 'devices' | 'settings' 
   });
   route(
     PRICES.set,
-    async ({ body, query }, request) => {
+    async ({ body: { mayWait, ...body }, query }, request) => {
       const record = await readRecord(site.settings);
       const today = Temporal.Instant.fromEpochMilliseconds(Math.floor(site.clock.wallMs())).toZonedDateTimeISO(
         site.settings.current.timeZone,
       );
       const { from = today.toPlainDate().with({ day: 1 }).toString() } = body;
-      const price = await checkedPrice(site, withKeptTerms({ ...body, from }, record?.prices ?? []), record?.meters);
+      const price = await checkedPrice(
+        site,
+        withKeptTerms({ ...body, from }, record?.prices ?? []),
+        record?.meters,
+        mayWait,
+      );
       const act = {
         act: PRICES.set.audit,
         details: { for: priceId(price), price: priceText(price), ...actorOf(request) },

@@ -11,7 +11,7 @@ import { withRoles } from './supply.ts';
  * Limit on the number of prices, since all share one KV value. They are not stored separately, because skipping one damaged record would
  * silently leave the preceding price in force.
  */
-const PRICES_MAX = 250;
+export const PRICES_MAX = 250;
 const READ_TIMEOUT_MS = 1_000;
 
 export const PRICE_LIST: Declaration<Price[]> = {

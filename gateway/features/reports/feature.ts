@@ -2,13 +2,18 @@ import { LatticeError } from '../../../core/base/errors/index.ts';
 import { reportFileName, reportHtml, reportSummary, reportTitle } from '../../../core/history/report/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { REPORTS, type ReportMail } from '../../../core/operations/reports.ts';
+import type { SavedSettings } from '../../../core/operations/settings.ts';
+import type { AlertContactRequest } from '../../../core/protocol/alerts/alert-rules.ts';
+import { isMeshName } from '../../../core/protocol/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { actorOf, auditLogOf, router, writeBack } from '../../api/index.ts';
+import { actorOf, auditLogOf, isRefusal, router, writeBack } from '../../api/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
+import { section } from '../../collections/index.ts';
 import { type Job, JobRunner } from '../../jobs/scheduler/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { sendMail } from '../notifications/index.ts';
 import { MAILS_KEY, mailsIn, ReportMails } from './index.ts';
+import { MAILS_MAX } from './mails.ts';
 import { REPORT_NEEDS, reportOf } from './report.ts';
 
 const NAME = 'report-mails';
@@ -77,18 +82,19 @@ function start(site: Given): Running {
       });
       route(
         REPORTS.addMail,
-        async ({ body: { contact, ...subject }, query }, request) => {
+        async ({ body: { contact, mayWait, ...subject }, query }, request) => {
           if (subject.site === config.site) delete subject.site;
           // Refuses an e-mail that could never be sent.
-          await reportOf(site, subject);
+          const isWaiting = await waits(site, subject, mayWait);
           addressOf(site, contact);
           // Saves the units too, so that the given limits keep their meaning when the site's units change.
           const saved = { units: site.settings.current.units ?? 'metric', ...subject };
-          await mails.add(contact, saved, actorOf(request), query.revision);
+          await mails.add(contact, saved, actorOf(request), query.revision, isWaiting);
         },
         mail,
       );
     },
+    sections: [mailsSection(site, mails)],
     findings: () => [
       ...(runner?.problems ?? []),
       ...known.flatMap(({ id, subject: { site: name, device }, contact, error }) => {
@@ -102,6 +108,46 @@ function start(site: Given): Running {
     },
   };
 }
+
+/** Whether an e-mail must wait for its device or metric to report. Throws if its record could not be made for another reason. */
+async function waits(site: Given, subject: ReportMail['subject'], mayWait = false): Promise<boolean> {
+  const { lastSeenMs, metrics = {} } = site.devices.entry(subject.device) ?? {};
+  const isAwaited =
+    lastSeenMs === undefined || (mayWait && !!subject.metric && !Object.hasOwn(metrics, subject.metric));
+  try {
+    await reportOf(site, subject);
+    return false;
+  } catch (error) {
+    if (isRefusal(error) && isAwaited && !subject.site && isMeshName(subject.device)) return true;
+    throw error;
+  }
+}
+
+const idOf = ({ contact, site, device, metric }: Pick<ReportMail, 'contact'> & ReportMail['subject']): string =>
+  `${site ? `${site}/` : ''}${device}${metric ? `:${metric}` : ''} to ${contact}`;
+
+const mailsSection = (site: Given, mails: ReportMails) =>
+  section({
+    key: 'monthlyEmails',
+    follows: ['contacts', 'settings', 'metrics'],
+    schema: REPORTS.addMail.body.omit({ mayWait: true }),
+    max: MAILS_MAX,
+    idOf,
+    read: async () => (await mails.list()).map(({ contact, subject }) => ({ contact, ...subject })),
+    async check(mail, plan) {
+      const { address, destination } = plan.after<AlertContactRequest>('contacts').get(mail.contact) ?? {};
+      if ((address?.service ?? destination?.channel ?? 'email') !== 'email')
+        throw new LatticeError('USAGE', `The contact ${mail.contact} has no e-mail address.`);
+      await waits(site, mail, true);
+      return { ...mail, units: mail.units ?? plan.after<SavedSettings>('settings').get('')?.units ?? 'metric' };
+    },
+    refs: ({ contact, ...subject }) => [subject, { contact }],
+    write: (mail, call) => call(REPORTS.addMail, { body: { ...mail, mayWait: true } }),
+    async remove(mail, call) {
+      const found = (await mails.list()).find(({ contact, subject }) => idOf({ contact, ...subject }) === idOf(mail));
+      await call(REPORTS.removeMail, { params: { id: found?.id ?? '' } });
+    },
+  });
 
 function addressOf(site: Needs<'notifications'>, contact: string) {
   const destination = site.notifications()?.contacts.destinationOf(contact);

@@ -15,7 +15,7 @@ import {
 } from '../../collections/index.ts';
 
 export const MAILS_KEY = 'lattice/reports/v1/mails';
-const MAILS_MAX = 50;
+export const MAILS_MAX = 50;
 /** A month's report is sent this long after the month ends, so that buffered readings have arrived. */
 const SETTLE_MS = 6 * 3_600_000;
 /** A gateway's claim to send a month expires after this time, since the gateway has probably died. */
@@ -67,10 +67,16 @@ export class ReportMails {
 
   /**
    * Adds or updates a monthly e-mail. A new one starts with last month's report, which is already due, so that a mail server problem shows
-   * without waiting a month. Throws USAGE.
+   * without waiting a month, unless its device has not reported. Throws USAGE.
    */
-  async add(contact: string, subject: ReportMail['subject'], actor: Act['details'], revision?: string): Promise<void> {
-    const month = addMonths(this.#openMonth(subject.site), -1);
+  async add(
+    contact: string,
+    subject: ReportMail['subject'],
+    actor: Act['details'],
+    revision?: string,
+    isWaiting = false,
+  ): Promise<void> {
+    const month = addMonths(this.#openMonth(subject.site), isWaiting ? 0 : -1);
     const isSame = (mail: ReportMail): boolean =>
       mail.contact === contact &&
       (['site', 'device', 'metric'] as const).every((key) => mail.subject[key] === subject[key]);

@@ -17,6 +17,7 @@ import { actorOf, adminAccess, auditLogOf, type Route, router, writeBack } from 
 import { othersIn, sharedRefusal } from '../../outputs/index.ts';
 import { changeSettings, checkChange, countBefore, growthPerDay, SETTING_KEYS } from '../../settings/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
+import { settingsSection } from './section.ts';
 
 const READ_TIMEOUT_MS = 2_000;
 const APPLY_AFTER_MS = 1_000;
@@ -47,6 +48,7 @@ function start(site: Given): Running {
   });
   return {
     routes: (app) => serve(router(app, { ...adminAccess(config), invalid }), site),
+    sections: [settingsSection],
     findings: () =>
       settings.record.unreadable.map((setting) =>
         findingOf(

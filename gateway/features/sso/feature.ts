@@ -6,7 +6,7 @@ import type { AccountEditor } from '../../../core/site/accounts/index.ts';
 import { editDevices } from '../../admin/index.ts';
 import { actorOf, adminAccess, auditedRequest, refuseMasked, router, writeBack } from '../../api/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
-import { revisionOf, type Target } from '../../collections/index.ts';
+import { revisionOf, section, type Target } from '../../collections/index.ts';
 import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { SIGN_ON } from './collection.ts';
 import { admit, discover, readmit, reconcile } from './index.ts';
@@ -19,8 +19,26 @@ type Next = (old: SsoSettings | undefined) => SsoSettings | undefined;
 export const sso = defineFeature({
   name: 'sso',
   needs: ['admin', 'collections', 'settings'],
-  start: (site) => ({ routes: (app) => serve(app, site) }),
+  start: (site) => ({ routes: (app) => serve(app, site), sections: [ssoSection(site)] }),
 });
+
+/** It is never pruned, since that would remove the provider's users, who may be the only operators. */
+const ssoSection = ({ collections }: Needs<'collections'>) =>
+  section({
+    key: 'sso',
+    follows: ['settings'],
+    schema: SSO.set.body.extend({ groups: SSO.set.body.shape.groups.default([]) }).strict(),
+    read: async () => [(await collections.of(SIGN_ON).get()) ?? []].flat().map((all) => ({ ...all, ...all.provider })),
+    async check(given, plan, known) {
+      checkGroups(given.groups);
+      if (!plan.after('settings').get('')?.['publicUrl']) refuse('Single sign-on needs the setting publicUrl.');
+      if (known && known.issuer !== given.issuer) refuse('To replace the provider, run `lattice sso remove` first.');
+      await discover(given);
+      return given;
+    },
+    write: (body, call) => call(SSO.set, { body }),
+    isSecret: (path) => path === 'clientSecret',
+  });
 
 function refuse(reason: string): never {
   throw new LatticeError('USAGE', reason);

@@ -26,6 +26,7 @@ import { SESSIONS, sinceRestore, storeSessions } from './console-sessions.ts';
 import { importUsers } from './import.ts';
 import { INVITATIONS, invitations } from './invitations.ts';
 import { RECOVERY_CODES, recoveryCodes } from './recovery-codes.ts';
+import { usersSection } from './section.ts';
 
 const NEEDS = ['admin', 'authenticator', 'authority', 'cluster', 'collections', 'devices', 'requestAudit'] as const;
 type Given = Needs<(typeof NEEDS)[number]>;
@@ -36,12 +37,34 @@ export const users = defineFeature({
   needs: NEEDS,
   start: (site) => ({
     routes: (app) => serve(app, site),
+    sections: [
+      usersSection(
+        (work, name) =>
+          editDevices(adminAccess(site.config).accountSite(), site.clock, work, {
+            names: name ? [name] : [],
+            groups: ['users'],
+          }),
+        newUserCheck(site),
+      ),
+    ],
     tokens: (read) => invitations(site.collections.of(INVITATIONS), site.clock, site.authority).tokens(read),
   }),
 });
 
+const isDevice = ({ devices }: Given, name: string): boolean =>
+  (devices.entry(name) ?? devices.entry(devices.nameOf(name))) !== undefined || devices.hasLogin(name);
+
+function newUserCheck(site: Given) {
+  return (editor: AccountEditor, { username, role, scope }: ListedUser): ListedUser => {
+    editor.assertAvailable(username);
+    if (isDevice(site, username)) throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
+    auth.changedRecord(username, undefined, { role, scope, isRemoved: false, updatedMs: 0 });
+    return { username, role, scope };
+  };
+}
+
 function serve(app: FastifyInstance, site: Given): void {
-  const { config, admin, clock, cluster, collections, devices, authenticator } = site;
+  const { config, admin, clock, cluster, collections, authenticator } = site;
   const meshDir = config.admin?.meshDir;
   const { assertAdmin, accountSite } = adminAccess(config);
   const route = router(app, {
@@ -80,14 +103,7 @@ function serve(app: FastifyInstance, site: Given): void {
     const details = { username, ...(role && { role, scope: auth.scopeText(scope) }) };
     return auditedRequest(admin, request, details, () => withUser(request, username, work));
   };
-  const isDevice = (name: string): boolean =>
-    (devices.entry(name) ?? devices.entry(devices.nameOf(name))) !== undefined || devices.hasLogin(name);
-  const assertNew = (editor: AccountEditor, { username, role, scope }: ListedUser): ListedUser => {
-    editor.assertAvailable(username);
-    if (isDevice(username)) throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
-    auth.changedRecord(username, undefined, { role, scope, isRemoved: false, updatedMs: 0 });
-    return { username, role, scope };
-  };
+  const assertNew = newUserCheck(site);
   type Check = (editor: AccountEditor) => ListedUser | Promise<ListedUser>;
   const secretOf = async (request: FastifyRequest, password = auth.generatePassword()) => {
     const passwordHash = await auth.hashPassword(auth.validPassword(password));
@@ -190,7 +206,12 @@ function serve(app: FastifyInstance, site: Given): void {
     });
   });
   route(USERS.import, ({ body }, request) =>
-    editDevices(accountSite(), admin.clock, (editor) => importUsers(editor, body, isDevice, auditOf(request)), {}),
+    editDevices(
+      accountSite(),
+      admin.clock,
+      (editor) => importUsers(editor, body, (name) => isDevice(site, name), auditOf(request)),
+      {},
+    ),
   );
   route(
     USERS.invite,

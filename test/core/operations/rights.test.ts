@@ -225,6 +225,9 @@ GET /clients reader console
 GET /uses operator console
 GET /locations operator console
 POST /locations/rename admin console location.rename
+GET /site-file admin
+POST /site-file admin site.apply
+GET /waiting admin
 GET /prices reader console
 POST /prices admin console price.set
 POST /prices/remove admin console price.remove

@@ -12,6 +12,7 @@ const EXIT_MEANINGS: Record<(typeof EXIT)[keyof typeof EXIT], string> = {
   [EXIT.unreachable]: 'The target is unreachable, or authentication failed.',
   [EXIT.refused]: 'Refused for safety, or a lock or name is taken.',
   [EXIT.lockLost]: 'A lock was lost, or a card is partly written.',
+  [EXIT.drift]: '`lattice apply --dry-run` found a difference.',
 };
 
 export function cliPage(): string {

@@ -52,6 +52,8 @@ export interface Rule
   /** Changes only with a resume, which ends a lockout. */
   resumeId?: string | undefined;
   target?: Target | undefined;
+  /** The switch as it was named, until its device has reported and it becomes `target`. The automation does not run meanwhile. */
+  awaitedSwitch?: string | undefined;
   onEnter: Action[];
   onLeave: Action[];
   isPaused: boolean;
@@ -102,6 +104,9 @@ export function keyOf({ name, target }: Rule): string {
 export function switchName({ device, output }: Target): string {
   return `${device}:${output}`;
 }
+
+export const switchOfRule = ({ target, awaitedSwitch }: Rule): string | undefined =>
+  target ? switchName(target) : awaitedSwitch;
 
 export function onOff(isOn: boolean): 'on' | 'off' {
   return isOn ? 'on' : 'off';

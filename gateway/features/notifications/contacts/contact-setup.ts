@@ -15,7 +15,7 @@ import type {
 } from '../../../../core/protocol/alerts/contact-services.ts';
 import { NTFY_SERVER, shownServer } from '../../../../core/protocol/webhooks/index.ts';
 import { type Collections, recordIn, revisionOf } from '../../../collections/index.ts';
-import { describeDestinations, encryptDestinations, type sendTo } from '../channels/index.ts';
+import { decryptDestinations, describeDestinations, encryptDestinations, type sendTo } from '../channels/index.ts';
 import { CONTACT_SERVICES, CONTACTS } from '../collection.ts';
 import type { OutboxMirror } from '../outbox/mirror.ts';
 import { type ContactRecord, SERVICES_KEY } from '../records.ts';
@@ -23,7 +23,7 @@ import { changedServices, destinationAt, ntfyServerOf, servicesView } from './co
 import { type Caller, type Contacts, type ContactsOptions, conflict } from './contacts.ts';
 import { assertUser, hasLeft, removalOf } from './people.ts';
 
-const CONTACTS_MAX = 200;
+export const CONTACTS_MAX = 200;
 /** The rate limit on test notifications, so that a staff member cannot use up the site's quota at a notification service. */
 const TESTS = { max: 10, perMs: 3_600_000 };
 const PURPOSE = 'alert-destinations';
@@ -97,7 +97,7 @@ export class ContactSetup {
     if (request.user && isMine) throw new LatticeError('USAGE', "A contact is either yours or another user's.");
     if (request.user) assertUser(request.user, people);
     const owner = isMine ? by : request.user;
-    const reach = isStaff || mirror.contacts.size > 0 ? request : await this.#sharingServer(request, by);
+    const reach = isStaff || replace || mirror.contacts.size > 0 ? request : await this.#sharingServer(request, by);
     const record = await collections.of(CONTACTS).transact(async (draft, entryOf) => {
       const [known, services] = [await draft.get(name, revision), this.#servicesIn(await entryOf(SERVICES_KEY))];
       assertAllowed(request, services, caller);
@@ -120,6 +120,27 @@ export class ContactSetup {
     return contacts.viewOf(record);
   }
 
+  /** The contacts as they were requested, with their secrets, in the order of their creation. */
+  async declared(): Promise<(Reach & { name: string; user?: string | undefined })[]> {
+    const { collections, keys } = this.#options;
+    const all = [...(await collections.of(CONTACTS).read()).records.values()];
+    all.sort((a, b) => (a.position ?? 0) - (b.position ?? 0));
+    return all.map(({ name, secret, isLimited, user, ...saved }) => {
+      const address = decryptSecret(PURPOSE, saved.address ?? '', keys) as ContactAddress | undefined;
+      const reach = address ? { address } : { destination: decryptDestinations(secret, keys)[0] };
+      return { name, ...reach, user: isLimited ? user : undefined };
+    });
+  }
+
+  hasUser(username: string): boolean {
+    return this.#options.people?.accounts().users.has(username) === true;
+  }
+
+  isPersonal(name: string): boolean {
+    const contact = this.#options.mirror.contacts.get(name);
+    return contact?.user !== undefined && !hasLeft(contact, this.#options.people);
+  }
+
   /** Creates or replaces the caller's own contact. The result omits the rules that notify it, as the caller may lack access to them. */
   async setOwn(address: ContactAddress, caller: Caller): Promise<AlertContact> {
     const { records } = await this.#options.collections.of(CONTACTS).read();
@@ -137,7 +158,7 @@ export class ContactSetup {
   /** Sends a test notification to the saved contact `name` or, without a name, to the destination given in the request. */
   async test({ name, ...reach }: Reach & { name?: string | undefined }, caller: Caller): Promise<AlertTestResult> {
     const { collections, contacts, sender, signal, site, clock } = this.#options;
-    const services = await this.#saved();
+    const services = await this.saved();
     assertAllowed(reach, services, caller);
     if (caller.role !== 'operator') this.#countTest(caller);
     const to = name === undefined ? destinationOf(reach, services) : await contacts.testable(name, caller);
@@ -160,7 +181,7 @@ export class ContactSetup {
   async #sharingServer(reach: Reach, by: string): Promise<Reach> {
     const { address } = reach;
     if (address?.service !== 'ntfy' || !address.server || address.server === NTFY_SERVER) return reach;
-    if ((await this.#saved()).ntfy) return reach;
+    if ((await this.saved()).ntfy) return reach;
     await this.setServices({ ntfy: address.server }, by);
     return { ...reach, address: { ...address, server: shownServer(address.server) } };
   }
@@ -185,7 +206,7 @@ export class ContactSetup {
     };
   }
 
-  async #saved(): Promise<ContactServices> {
+  async saved(): Promise<ContactServices> {
     return this.#decrypted(await this.#options.collections.of(CONTACT_SERVICES).get());
   }
 
@@ -198,7 +219,7 @@ export class ContactSetup {
   }
 }
 
-function destinationOf({ address, destination }: Reach, services: ContactServices) {
+export function destinationOf({ address, destination }: Reach, services: ContactServices) {
   if (address && !destination) return destinationAt(address, services);
   if (destination && !address) return destination;
   throw new LatticeError('ALERT_RULE_INVALID', 'destination: give either this or an address.');

@@ -1,0 +1,150 @@
+import { readFileSync } from 'node:fs';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
+import { parse } from 'yaml';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
+import { ALERTS } from '../../../../core/operations/alerts.ts';
+import { BOARDS } from '../../../../core/operations/boards.ts';
+import { INPUTS } from '../../../../core/operations/inputs.ts';
+import { REPORTS } from '../../../../core/operations/reports.ts';
+import { SSO } from '../../../../core/operations/sso.ts';
+import { startProvider } from '../../../dashboards/support/oidc-provider.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { TestNode } from '../../../support/in-process/index.ts';
+import { lattice } from '../../../support/mesh.ts';
+import { SEED } from '../../../support/seed.ts';
+import { sweep } from '../../../support/tier.ts';
+import { auditLog, exportOf, report } from './site.ts';
+
+const HOOK = 'http://127.0.0.1:9/hidden';
+const SECRETS = {
+  SITE_SERVICES_MAIL_PASSWORD: 'hidden-mail',
+  SITE_CONTACTS_ZED_DESTINATION_URL: `${HOOK}-zed`,
+  SITE_CONTACTS_ADAS_ADDRESS_TOPIC: 'lattice-hiddenhiddenhidden12',
+  SITE_RULES_WARM_DESTINATIONS_0_URL: `${HOOK}-rule`,
+  SITE_HEARTBEAT_URL: `${HOOK}-beat`,
+  SITE_SSO_CLIENTSECRET: 'hidden-sso',
+  SITE_AUTOMATIONS_FAN_ONENTER_0: `webhook ${HOOK}-fan`,
+};
+const CODEC = 'function decodeUplink({ bytes }) {\n  return { data: { level: bytes[0] } };\n}\n';
+
+afterEach(() => void vi.unstubAllEnvs());
+
+async function startNode(...args: string[]): Promise<TestNode> {
+  const node = await TestNode.start(...args);
+  onTestFinished(() => node.destroy());
+  return node;
+}
+
+/** Fills every section by the ordinary commands, with settings that the seed chooses. */
+async function fill(node: TestNode, seed: number, issuer: string): Promise<void> {
+  const random = seededRandom(seed);
+  const pick = <T>(...all: T[]): T => all[random.below(all.length)]!;
+  const some = (...flags: string[]): string => flags.flatMap((flag) => pick([], [` ${flag}`])).join('');
+  const call = (op: Parameters<typeof callGateways>[1], body: object) =>
+    callGateways(node.endpoints, op, { body } as never);
+  await report(node, 'bed', { temperature: 20, humidity: 50, depth: 3 });
+  await report(node, 'main', { energy: 100, sub_energy: 5 });
+  await node.cli('pub stat/plug/POWER OFF');
+  await node.cli(`device set bed --location Tunnel${some('--label Bed', '--attribute crop=kale')}`);
+  await node.cli(`user add ada --role ${pick('staff', 'reader')} --location Tunnel${some('--device bed*')}`);
+  await node.cli(`user add bot${some('--role operator', '--publish bots/#')}`);
+  const mail = { host: '127.0.0.1', port: 9, username: 'farm', password: SECRETS.SITE_SERVICES_MAIL_PASSWORD };
+  await call(ALERTS.setServices, { mail, allowsStaff: pick(true, false) });
+  await call(ALERTS.addContact, { name: 'zed', destination: { channel: 'webhook', url: `${HOOK}-zed` } });
+  await call(ALERTS.addContact, { name: 'office', address: { service: 'email', to: ['office@example.com'] } });
+  const phone = { service: 'ntfy', topic: SECRETS.SITE_CONTACTS_ADAS_ADDRESS_TOPIC, server: 'http://127.0.0.1:9' };
+  await call(ALERTS.addContact, { name: 'adas', user: 'ada', address: phone });
+  await call(ALERTS.setHeartbeat, { url: `${HOOK}-beat`, intervalMs: pick(undefined, 120_000) });
+  await call(INPUTS.add, { rule: { topic: 'tank/{device}', format: 'codec', codec: CODEC }, exact: true });
+  await node.cli(`input add shed/level --device shed --format value`);
+  await node.cli(`metric set bed temperature --offset ${pick(-1.5, 2)}${some('--min -40', '--label Air')}`);
+  await node.cli(`metric set bed depth --unit m --scale ${pick(0.01, 2)}`);
+  await node.cli('metric set main energy --unit kWh');
+  await node.cli('metric set main sub_energy --unit kWh');
+  await node.cli('metric add bed dew --formula', pick('dew_point(temperature, humidity)', 'temperature - 2'));
+  await node.cli('metric add all twice --formula', 'dew@bed * 2');
+  await node.cli('metric add main outside --formula', 'temperature@bed');
+  await node.cli('meter set main:energy grid');
+  await node.cli('meter set main:sub_energy consumer');
+  await node.cli(
+    `price set electricity 0.3 --currency EUR --from 2026-01-01${some('--standing 1/day', '--rate 00:00-06:00=0.1')}`,
+  );
+  await node.cli('price set electricity 0.4 --from 2026-06-01 --no-rate --no-standing');
+  await node.cli('price set main:sub_energy 0.2 --from 2026-01-01');
+  const options = () => some('--for 5m', '--contact office', '--severity warning', '--label Mind', '--repeat 1h');
+  await node.cli(
+    `alert add warm --device bed --webhook ${HOOK}-rule${options()}${some('--hysteresis 2')} --when`,
+    'temperature > 35',
+  );
+  await node.cli(`alert add apart${options()} --when`, 'temperature@bed > 50', '--until', 'temperature@bed < 40');
+  await node.cli(`alert add quiet${options()}${some('--location Tunnel', '--exclude main')} --when silent`);
+  await node.cli(`alert add down${options()} --when`, 'node down');
+  await node.cli(`alert silence warm --between 06:00-06:30${some('--device bed')}`);
+  await node.cli('alert silence quiet --for 1h');
+  await eventually(async () => (await node.cli('device list')).includes('plug'));
+  await node.cli(
+    `automation add fan --device bed --switch plug${some('--min-on 1m', '--stale 20m', '--safe on')} --when`,
+    'temperature > 30',
+    '--on-enter',
+    `webhook ${HOOK}-fan`,
+  );
+  await node.cli('automation add bell --at 06:00 --on-enter', 'publish bell/ring 1');
+  if (pick(true, false)) await node.cli('automation pause bell');
+  const pins = [
+    { kind: 'chart', device: 'bed', metric: 'temperature' },
+    { kind: 'tile', device: 'main' },
+  ];
+  await call(BOARDS.add, { name: 'Tunnel', units: pick(undefined, 'us'), pins: pins.map((item) => ({ item })) });
+  await call(REPORTS.addMail, { contact: 'office', device: 'fridge', max: pick(undefined, 8) });
+  await node.cli(
+    `site set --public-url https://farm.example --time-zone Europe/Berlin --units ${seed % 2 ? 'us' : 'metric'}`,
+  );
+  const groups = [{ group: 'growers', role: 'staff', scope: { locations: ['Tunnel'] } }];
+  await call(SSO.set, {
+    issuer,
+    clientId: 'farm',
+    clientSecret: 'hidden-sso',
+    name: 'Farm',
+    groupsClaim: 'groups',
+    groups,
+  });
+}
+
+it.each(sweep([SEED], [SEED, SEED + 1, SEED + 2, SEED + 3]))(
+  'gives an empty site the same export, and changes nothing the second time (seed %i)',
+  async (seed) => {
+    const staging = await startNode();
+    const provider = await startProvider('https://farm.example/login/sso/callback', {});
+    onTestFinished(() => provider.stop());
+    await fill(staging, seed, provider.issuer);
+    const { folder, files, variables } = await exportOf(staging);
+    const site = parse(files['site.yaml']!);
+    for (const key of 'settings inputs labels metrics users services contacts rules heartbeat automations boards prices meters sso monthlyEmails'.split(
+      ' ',
+    ))
+      expect([site[key] ?? []].flat(), key).not.toEqual([]);
+    expect(Object.values(files).join()).not.toContain('hidden');
+    expect(files['site.yaml']).not.toMatch(/revision|createdBy|AtMs|sinceMs|\bid:|\bsilences/);
+    expect(files[site.inputs.find(({ codec }) => codec).codec.fromFile]).toBe(CODEC);
+    expect(variables.toSorted()).toEqual(Object.keys(SECRETS).sort());
+    expect(await staging.json('apply --prune --dry-run', folder)).toMatchObject({ changes: [] });
+
+    const live = await startNode();
+    const refused = await lattice('apply', folder, '--data', live.dataDir);
+    expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining('SITE_HEARTBEAT_URL is not set') });
+    for (const [name, value] of Object.entries(SECRETS)) vi.stubEnv(name, value);
+    const printed = await live.cli('apply', folder);
+    expect(printed).toMatch(/automations fan +bed, plug/);
+    expect((await exportOf(live)).files).toEqual(files);
+    const log = await auditLog(live);
+    expect(log).toMatch(/site\.apply.*alert\.add.*automation\.add/s);
+    expect(printed + log).not.toContain('hidden');
+    expect(await live.json('apply --prune', folder)).toMatchObject({ changes: [], written: 0 });
+    expect(await auditLog(live)).toBe(log);
+    // The first contact is the site's, although its name sorts last.
+    expect((await live.json('site show')).settings.notify).toBe('zed');
+    expect(JSON.parse(readFileSync(`${folder}/site.schema.json`, 'utf8')).properties).toHaveProperty('rules');
+  },
+  240_000,
+);
