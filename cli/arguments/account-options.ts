@@ -20,6 +20,12 @@ export function withGrants(command: Command): Command {
     );
 }
 
+export const prefixOption = (): Option =>
+  new Option(
+    '--prefix <prefix>',
+    'allow the KV keys, locks and shared state under this prefix, and no others (repeatable)',
+  ).argParser(collect);
+
 export function withScope(command: Command): Command {
   return command
     .option('--location <name>', 'limit staff or a reader to the devices in this location (repeatable)', collect)

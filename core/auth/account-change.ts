@@ -23,6 +23,9 @@ export function changedRecord(
     throw new LatticeError('USAGE', `The built-in user ${name} keeps its role and sees all devices. Add another user.`);
   if (scope !== undefined && role !== 'staff' && role !== 'reader')
     throw new LatticeError('USAGE', `Only staff and readers can be limited to some devices, not the role ${role}.`);
+  const isNew = (prefix: string): boolean => !before?.acl?.prefixes?.includes(prefix);
+  if (rest.acl?.prefixes?.some(isNew) && (name === 'reader' || (role !== 'staff' && role !== 'reader')))
+    throw new LatticeError('USAGE', `${name} cannot have a prefix. Use an account of its own with --role reader.`);
   assertDeniesHold(name, before, rest);
   return withRevocations(before, { ...rest, ...(scope && { scope: scopeSchema.parse(scope) }) });
 }

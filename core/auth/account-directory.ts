@@ -75,8 +75,10 @@ export class AccountDirectory {
       this.#groups.getOrInsertComputed(group, () => new Set()).add(username);
     this.version += 1;
     const { role, scope, passwordHash, isRemoved, updatedMs } = record;
+    const prefixes = role === 'operator' ? undefined : record.acl?.prefixes;
+    const limits = { ...(scope && { scope }), ...(prefixes && { prefixes }) };
     if (isRemoved || role === 'device' || passwordHash === undefined) this.#users.delete(username);
-    else this.#users.set(username, { username, role, passwordHash, updatedMs, ...(scope && { scope }) });
+    else this.#users.set(username, { username, role, passwordHash, updatedMs, ...limits });
     for (const listener of this.#listeners) listener(username, isRemoved);
     return true;
   }

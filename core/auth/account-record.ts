@@ -3,8 +3,8 @@ import { z } from 'zod';
 import { migrateAccount } from '../../migrations/accounts.ts';
 import { anyJson } from '../protocol/any-json.ts';
 import { accountSchema } from './accounts.ts';
-import { grantsSchema } from './grants.ts';
 import { parseMosquittoHash } from './mosquitto-hash.ts';
+import { userAclSchema } from './prefixes.ts';
 import { scopeSchema } from './scope.ts';
 import { isSignedBy, type SigningKey, signingKeyOfSeed } from './signing-key.ts';
 
@@ -41,7 +41,7 @@ export const recordSchema = z
     certificate: z.string().optional(),
     /** When the certificate with this issue number expires. */
     certificateExpiry: z.object({ issue: z.int(), atMs: z.int() }).optional(),
-    acl: grantsSchema.optional(),
+    acl: userAclSchema.optional(),
     /** Set for a device that has an upload URL: the kind of sender. */
     httpKind: z.string().optional(),
     /** The settings of a polled device, which may hold secrets; see core/inputs/polling. */

@@ -16,6 +16,8 @@ export interface Identity {
   role: Role;
   /** Absent for an account that sees all devices. */
   scope?: Scope | undefined;
+  /** Set for a reader or staff account that is confined to these names; see prefixes.ts. */
+  prefixes?: readonly string[] | undefined;
   /** The issue number (creation time) in a device's password, if it has one; see issued-passwords.ts. */
   issue?: number;
   /** Set if a device's password derives from a replaced site key. */
@@ -51,6 +53,6 @@ export const accountSchema = z.object({
 });
 export type ConfiguredAccount = z.infer<typeof accountSchema>;
 
-export interface Account extends Omit<ConfiguredAccount, 'role'>, Pick<Identity, 'scope'> {
+export interface Account extends Omit<ConfiguredAccount, 'role'>, Pick<Identity, 'scope' | 'prefixes'> {
   role: ConfiguredAccount['role'] | 'staff';
 }

@@ -121,6 +121,7 @@ export class Authenticator {
     if (this.isRetired(identity)) return false;
     if (role === 'device' && this.directory.isRevoked(username, issue)) return false;
     const [verified, current] = [this.#verifiedAgainst.get(identity), this.directory.users.get(username)];
+    if (JSON.stringify(verified?.prefixes) !== JSON.stringify(current?.prefixes)) return false;
     return verified?.passwordHash === current?.passwordHash && sameAccess(verified, current);
   }
 
@@ -136,7 +137,8 @@ export class Authenticator {
     if (machine !== undefined && machine.role !== 'device' && !hasVersion(password))
       return { outcome: 'throttled', retryAfterS: 1, isOtherVersion: true };
     if (machine !== undefined) return { outcome: 'known', identity: machine };
-    const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role, account?.scope]);
+    const access = [account?.role, account?.scope, account?.prefixes];
+    const attempt = JSON.stringify([username, password, account?.passwordHash, ...access]);
     // A keyed hash is enough, since it never leaves the process.
     const mac = digest('sha256', this.#macKey + attempt, 'base64');
     const cached = this.#results.get(mac);
@@ -191,8 +193,11 @@ export class Authenticator {
         let result: LoginResult = { outcome: 'wrong' };
         if ((await matches) && account !== undefined) {
           undoAttempt();
-          const { role, scope } = account;
-          result = { outcome: 'known', identity: { username, role, ...(scope && { scope }) } };
+          const { role, scope, prefixes } = account;
+          result = {
+            outcome: 'known',
+            identity: { username, role, ...(scope && { scope }), ...(prefixes && { prefixes }) },
+          };
           this.#verifiedAgainst.set(result.identity, account);
         }
         if (this.#results.size >= RESULTS_MAX) this.#results.clear();

@@ -62,6 +62,15 @@ export {
   validPassword,
   verifyPassword,
 } from './passwords.ts';
+export {
+  assertGranted,
+  mayRead,
+  notGranted,
+  prefixOf,
+  type UserAcl,
+  userAclSchema,
+  validPrefixes,
+} from './prefixes.ts';
 export { loginPassword, withVersion } from './process-login.ts';
 export { isReleasePassword, releasePassword } from './release-passwords.ts';
 export { mergeRecords, tookEffect } from './revocations.ts';

@@ -2,7 +2,8 @@ import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { mergeUntracked } from '../../migrations/accounts.ts';
 import type { AccountRecord } from './account-record.ts';
-import { GRANT_FILTERS_MAX, type Grants, NO_GRANTS } from './grants.ts';
+import { GRANT_FILTERS_MAX, NO_GRANTS } from './grants.ts';
+import type { UserAcl } from './prefixes.ts';
 import type { Scope } from './scope.ts';
 
 /*
@@ -107,15 +108,16 @@ function commonAccess(one: Access, other: Access): Access {
   return { role, scope: { ...scope, ...(a.sites && { sites: common(a.sites, b.sites ?? []) }) } };
 }
 
-function commonAcl(one: Grants, other: Grants): Grants {
+function commonAcl(one: UserAcl, other: UserAcl): UserAcl {
   const both = [...new Set([...one.deny, ...other.deny])];
   // A longer list would make the record unreadable.
   const deny = both.length > GRANT_FILTERS_MAX ? ['#'] : both;
-  return { publish: common(one.publish, other.publish), subscribe: common(one.subscribe, other.subscribe), deny };
+  const acl = { publish: common(one.publish, other.publish), subscribe: common(one.subscribe, other.subscribe), deny };
+  return one.prefixes || other.prefixes ? { ...acl, prefixes: common(one.prefixes ?? [], other.prefixes ?? []) } : acl;
 }
 
 const accessOf = ({ role, scope }: AccountRecord): Access => ({ role, scope });
-const aclOf = (record: AccountRecord | undefined): Grants => record?.acl ?? NO_GRANTS;
+const aclOf = (record: AccountRecord | undefined): UserAcl => record?.acl ?? NO_GRANTS;
 const common = (one: string[], other: string[]): string[] => one.filter((each) => other.includes(each));
 const latest = (ids: string[]): string[] => [...new Set(ids)].sort().slice(-REVOCATIONS_MAX);
 const digestOf = (value: unknown): string => hash('sha256', JSON.stringify([value]), 'base64url').slice(0, 8);

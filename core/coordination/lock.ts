@@ -2,6 +2,8 @@ import type { Session } from './session.ts';
 import { type Turn, type TurnOptions, takeTurn } from './turn.ts';
 
 export interface HeldLock {
+  /** The holder's key, whose creation revision is the fencing token. */
+  key: string;
   /** Send this with every operation under the lock. Strictly greater than the token of any earlier holder. */
   fencingToken: number;
   /** Aborts with a LOCK_LOST error when the lock is lost or released. */
@@ -32,8 +34,8 @@ export class Lock {
 }
 
 function heldLock(turn: Turn): HeldLock {
-  const { fencingToken, lost } = turn;
-  return { fencingToken, lost, isHeld: () => turn.isHeld(), release: () => turn.leave() };
+  const { key, fencingToken, lost } = turn;
+  return { key, fencingToken, lost, isHeld: () => turn.isHeld(), release: () => turn.leave() };
 }
 
 /** Key prefix of the lock's holder and waiters. The name is URI-encoded, so that one with slashes cannot fall under another's prefix. */

@@ -7,12 +7,12 @@ export const RETRY_BACKOFF = { firstMs: 50, lastMs: 2_000 } as const;
 
 export interface RecipeDeps {
   clock: Clock;
-  random: Random;
+  random: Pick<Random, 'next'>;
 }
 
 export function isTransient(error: unknown): boolean {
   const code = codeOf(error);
-  return code === 'COORDINATION_UNAVAILABLE' || code === 'COORDINATION_TIMEOUT';
+  return code === 'COORDINATION_UNAVAILABLE' || code === 'COORDINATION_TIMEOUT' || code === 'AUTH_THROTTLED';
 }
 
 /**

@@ -100,7 +100,7 @@ async function withdraw(session: Session, key: string): Promise<void> {
   );
 }
 
-function withdrawnKey(key: string): string {
+export function withdrawnKey(key: string): string {
   return `withdrawn/${key}`;
 }
 

@@ -63,7 +63,7 @@ export const ACL_CHANGE = {
   bodyLimit: ACL_BYTES_MAX,
   body: z.strictObject({
     ...grantsSchema.shape,
-    revoke: z.array(z.string()).default([]).describe('Filters to remove from all three lists.'),
+    revoke: z.array(z.string()).default([]).describe('Entries to remove from all lists.'),
     clear: z.boolean().default(false).describe('Remove all earlier entries.'),
   }),
   response: z.object({ username: z.string(), role: z.string(), acl: grantsSchema }),

@@ -40,8 +40,9 @@ const headers = z.object({
 });
 /** 8 MiB, so that one transaction can hold many KV values of the maximum size. */
 const bodyLimit = 8 * 1024 * 1024;
-const transaction = { headers, bodyLimit, body: transactionSchema, response: transactionResultSchema };
-const ofLease = { headers, response: leaseSchema };
+export const ONCE = { headers, isDeduplicated: true } as const;
+const transaction = { ...ONCE, bodyLimit, body: transactionSchema, response: transactionResultSchema };
+const ofLease = { ...ONCE, prefixed: true, response: leaseSchema } as const;
 const ofMembers = { audit: 'gateway.members', isSelfAudited: true } as const;
 const memberChange = z.discriminatedUnion('change', [
   z.strictObject({
@@ -56,17 +57,17 @@ const memberChange = z.discriminatedUnion('change', [
 /** The coordination operations that the console may not use; core/operations/site.ts has the others. */
 export const COORDINATION = {
   watch: operation('GET /v1/coordination/watch', 'Stream changes to a key range, one JSON object per line.', {
+    prefixed: true,
     query: keyRangeQuery.extend({ fromRevision: z.coerce.number().int().min(0).exactOptional() }),
     response: watchLineSchema,
     responseType: 'application/x-ndjson',
   }),
-  transaction: operation(
-    'POST /v1/coordination/transaction',
-    'Compare, then put, delete or get keys atomically.',
-    transaction,
-  ),
+  transaction: operation('POST /v1/coordination/transaction', 'Compare, then put, delete or get keys atomically.', {
+    ...transaction,
+    prefixed: true,
+  }),
   compact: operation('POST /v1/coordination/compact', 'Discard history before a revision.', {
-    headers,
+    ...ONCE,
     body: z.strictObject({ revision: z.int().min(0) }),
   }),
   grant: operation('POST /v1/coordination/leases', 'Grant a lease.', {
@@ -74,7 +75,10 @@ export const COORDINATION = {
     body: z.strictObject({ ttlMs: z.int().min(LEASE_TTL_MS_MIN).max(LEASE_TTL_MS_MAX) }),
   }),
   keepAlive: operation('POST /v1/coordination/leases/:id/keepalive', 'Renew a lease.', ofLease),
-  revoke: operation('DELETE /v1/coordination/leases/:id', 'Revoke a lease and delete its keys.', { headers }),
+  revoke: operation('DELETE /v1/coordination/leases/:id', 'Revoke a lease and delete its keys.', {
+    ...ONCE,
+    prefixed: true,
+  }),
   append: operation('POST /v1/coordination/ledger', 'Append a signed entry to the audit log.', transaction),
   members: operation('POST /v1/coordination/members', 'Add or remove cluster members.', {
     ...ofMembers,

@@ -71,6 +71,15 @@ export const GATEWAY = {
     response: answerSchema,
   }),
   time: operation('GET /time', 'Clock synchronization status.', { ...QUICK_READ, response: clockStatusSchema }),
+  now: operation('GET /time/now', 'Mesh time, and its uncertainty.', {
+    scope: 'open',
+    timeoutMs: 3_000,
+    response: z.object({
+      ms: z.number().describe('Unix time, with a fraction.'),
+      uncertaintyMs: z.number().optional().describe('Absent while the gateway is not synchronized.'),
+      kind: z.enum(['none', 'relative', 'absolute']).describe('Only `absolute` time is tied to UTC.'),
+    }),
+  }),
   setTime: operation('POST /time/set', 'Step mesh time. Time master only.', {
     audit: 'time.set',
     body: timeTargetSchema,

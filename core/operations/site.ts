@@ -20,6 +20,7 @@ export const SITE = {
     response: consensusStatusSchema.extend({ compactedRevision: z.int().min(0).exactOptional() }),
   }),
   range: operation('GET /v1/coordination/range', 'Read the KV store by `key`, by `prefix`, or by `from` and `to`.', {
+    prefixed: true,
     console: true,
     query: keyRangeQuery.extend({
       limit: whole.min(1).exactOptional(),

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { grantsSchema, parseMosquittoHash, scopeSchema, sessionListSchema } from '../auth/index.ts';
+import { grantsSchema, parseMosquittoHash, scopeSchema, sessionListSchema, userAclSchema } from '../auth/index.ts';
 import { operation } from '../clients/gateway-client/index.ts';
-import { ACL_BYTES_MAX, ACL_CHANGE, customAclSchema, dryRunQuery } from './accounts.ts';
+import { ACL_BYTES_MAX, ACL_CHANGE, dryRunQuery } from './accounts.ts';
 
 const username = z.string().max(64);
 const password = z.string().max(256);
@@ -47,7 +47,7 @@ export const USERS = {
       role: anyRole.optional().describe('Default: `reader`, or `client` if `acl` lets the user subscribe.'),
       scope: access.scope,
       password: chosen,
-      acl: customAclSchema,
+      acl: userAclSchema.optional().describe('Further topics, and prefixes. Not through the console.'),
       bridge,
     }),
     response: issued,
@@ -66,6 +66,8 @@ export const USERS = {
   acl: operation('POST /users/:username/acl', "Change a user's ACL, and return it.", {
     ...ACL_CHANGE,
     audit: 'user.acl',
+    body: ACL_CHANGE.body.extend({ prefixes: userAclSchema.shape.prefixes }),
+    response: ACL_CHANGE.response.extend({ acl: userAclSchema }),
   }),
   reset: operation('POST /users/:username/password', "Replace a user's password.", {
     ...manage,

@@ -30,6 +30,10 @@ export interface ClusterApi {
 
 export function clusterRoutes(route: Route, { time, shards, jobs }: ClusterApi): void {
   route(GATEWAY.time, () => time.status());
+  route(GATEWAY.now, () => {
+    const { ms, uncertaintyMs, kind } = time.status();
+    return { ms, uncertaintyMs, kind };
+  });
   route(GATEWAY.setTime, ({ body }) => time.set(body.to));
   route(GATEWAY.shards, () => shards.view());
   route(GATEWAY.setWeight, async ({ params: { gateway }, body: { weight } }) => {

@@ -39,7 +39,12 @@ export function acceptDelegation(app: FastifyInstance, keys: SiteKeyRing, authen
     const mayOperate = roles.every((role) => role === 'operator' || role === 'staff');
     const role = !mayOperate ? 'reader' : roles.includes('staff') ? 'staff' : 'operator';
     const scope = known?.scope ?? delegation.scope;
-    request.identity = { username, role, ...(scope && { scope }) };
+    request.identity = {
+      username,
+      role,
+      ...(scope && { scope }),
+      ...(known?.prefixes && { prefixes: known.prefixes }),
+    };
     request.delegation = delegation;
     return undefined;
   });

@@ -33,6 +33,7 @@ const STATUSES: Partial<Record<ErrorCode, number>> = {
   DEVICE_METHOD_UNKNOWN: 400,
   COORDINATION_REJECTED: 400,
   QUERY_INVALID: 400,
+  STATE_VALUE_INVALID: 400,
   REQUEST_INVALID: 400,
   USAGE: 400,
   OPERATOR_REQUIRED: 403,
@@ -42,6 +43,7 @@ const STATUSES: Partial<Record<ErrorCode, number>> = {
   SSO_FAILED: 403,
   ENROLMENT_REFUSED: 403,
   KEY_RESERVED: 403,
+  PREFIX_NOT_GRANTED: 403,
   TOPIC_FORBIDDEN: 403,
   QUOTA_EXCEEDED: 429,
   TRACE_LIMIT: 429,
@@ -78,6 +80,7 @@ const STATUSES: Partial<Record<ErrorCode, number>> = {
   UNREACHABLE: 503,
   COORDINATION_TIMEOUT: 504,
   ARTIFACT_STORE_FULL: 507,
+  STATE_FULL: 507,
 };
 
 /** Whether a request was at fault, rather than the gateway or what it depends on. */

@@ -9,5 +9,6 @@ export { fillFieldMetrics, fillStatisticsMetrics } from './metrics.ts';
 export { RequestAudit } from './request-audit.ts';
 export { callAs, type Route, router } from './router.ts';
 export { type ApiOptions, createApi } from './server.ts';
+export { SizeLimit } from './size-limit.ts';
 export { countStore, type Expired, type Expiry, storeRoutes, withDeleted } from './store.ts';
 export { refuseMasked, writeBack } from './write-back.ts';

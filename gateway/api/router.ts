@@ -59,7 +59,8 @@ export function router(app: FastifyInstance, options: RouterOptions = {}): Route
     schema === undefined ? given : checked(schema, given ?? {}, invalid);
   const authorize = (op: Operation, request: FastifyRequest): void => {
     const isForStaff = op.staff && request.identity?.role === 'staff';
-    if ((op.access === 'operator' || op.access === 'admin') && !isForStaff) requireOperator(request);
+    if (op.prefixed && op.access === 'operator') requirePrefixes(request);
+    else if ((op.access === 'operator' || op.access === 'admin') && !isForStaff) requireOperator(request);
     if (op.access === 'admin' || op.isLocalOnly) assertAdmin(request);
   };
   return (op, handler, writeBack) => {
@@ -76,6 +77,7 @@ export function router(app: FastifyInstance, options: RouterOptions = {}): Route
         operation: op,
         scope: op.scope,
         isForDevices: op.access === 'device',
+        isForPrefixes: op.prefixed === true,
         hasOwnAuthentication: op.access === 'public',
         ...(nestingCode && { nestingCode }),
       },
@@ -111,6 +113,13 @@ export function callAs(request: FastifyRequest): Call {
     return run(Object.create(request, Object.getOwnPropertyDescriptors(own)));
   };
   return Object.assign(call, { actor: actorOf(request) }) as Call;
+}
+
+function requirePrefixes({ identity }: FastifyRequest): void {
+  if (identity?.role === 'operator' || identity?.prefixes) return;
+  throw new LatticeError('OPERATOR_REQUIRED', 'This operation requires the operator role, or a granted prefix.', {
+    remedy: 'An operator grants one with: lattice user acl USER --prefix myapp/',
+  });
 }
 
 /** Throws OPERATOR_REQUIRED. */

@@ -19,6 +19,7 @@ export function applyScopes(app: FastifyInstance, scopes: ScopesApi | undefined)
     const scope = request.identity?.scope;
     const rule = request.routeOptions.config.scope;
     if (scope === undefined || rule === 'open') return undefined;
+    if (request.routeOptions.config.isForPrefixes && request.identity?.prefixes) return undefined;
     if (!admitsScope(rule))
       return reply.code(403).send(describeError(new LatticeError('OUT_OF_SCOPE', 'This covers the whole site.')));
     request.sees = Object.assign(visibility(scope, await scopes?.facts()), {

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { defineAcl, withGrants, withScope, yesOption } from '../../arguments/account-options.ts';
+import { defineAcl, prefixOption, withGrants, withScope, yesOption } from '../../arguments/account-options.ts';
 import { meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
@@ -32,7 +32,9 @@ Examples:
   $ lattice user add shopkeeper --site shop
   $ lattice user add node-red --role operator --password-stdin < password.txt
   $ lattice user add old-broker --role client --bridge --publish 'mesh/v1/#'
-  $ lattice user add display --subscribe 'tele/+/SENSOR'`)
+  $ lattice user add display --subscribe 'tele/+/SENSOR'
+  $ lattice user add backend --prefix orchard/ --all-urls --json`)
+    .addOption(prefixOption())
     .option('--bridge', BRIDGE)
     .addOption(new Option('--role <role>', 'reader by default, or client with --subscribe').choices(ROLES))
     .run(async (options, name) => (await import('./users.ts')).userAdd(name, options));
@@ -75,7 +77,9 @@ Examples:
     .option('--skip-existing', 'skip names that are in use, instead of failing', false)
     .option('--dry-run', 'show the result without changing anything', false)
     .run(async (options, file) => (await import('./import.ts')).userImport(file, options));
-  defineAcl(user, 'node-red').run(async (options, name) => (await import('./users.ts')).userAcl(name, options));
+  defineAcl(user, 'node-red')
+    .addOption(prefixOption())
+    .run(async (options, name) => (await import('./users.ts')).userAcl(name, options));
   user
     .command('hash')
     .description('hash a password for `accounts` in a hand-written configuration')

@@ -6,6 +6,7 @@ import {
   type Scope,
   validGrants,
   validPassword,
+  validPrefixes,
 } from '../../../core/auth/index.ts';
 import { io } from '../../../core/base/command/io.ts';
 import { printResult, table } from '../../../core/base/command/output.ts';
@@ -45,9 +46,11 @@ const OPERATOR_ADVICE =
 
 export async function userAdd(
   username: string,
-  options: PasswordOptions & ScopeOptions & Partial<Pick<User, 'role'> & Grants> & { bridge?: boolean },
+  options: PasswordOptions &
+    ScopeOptions &
+    Partial<Pick<User, 'role'> & Grants> & { bridge?: boolean; prefix?: string[] },
 ): Promise<number> {
-  const [acl, scope] = [validGrants(options), scopeOf(options)];
+  const [acl, scope] = [{ ...validGrants(options), ...validPrefixes(options.prefix) }, scopeOf(options)];
   assertName(username);
   await warnOfLocations(loadEndpoints(resolve(options.data)), scope);
   const body = {
@@ -99,11 +102,9 @@ export async function userPasswd(username: string, options: PasswordOptions): Pr
   return printLogin(options, `Changed the password of ${username}.`, { username, role }, chosen ? undefined : password);
 }
 
-export async function userAcl(username: string, options: AclOptions): Promise<number> {
-  return printAcl(
-    options,
-    await callSite(options, USERS.acl, { params: paramsOf(username), body: aclChange(options) }),
-  );
+export async function userAcl(username: string, options: AclOptions & { prefix?: string[] }): Promise<number> {
+  const body = { ...aclChange(options), ...validPrefixes(options.prefix) };
+  return printAcl(options, await callSite(options, USERS.acl, { params: paramsOf(username), body }));
 }
 
 export async function userList(options: MeshOptions): Promise<number> {

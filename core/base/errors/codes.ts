@@ -685,6 +685,10 @@ export const ERROR_CODES = {
     what: 'A value, name or version token for the shared state is invalid.',
     remedy: 'Use JSON values of at most 64 KiB and names of at most 512 bytes; pass version tokens back unchanged.',
   },
+  STATE_UNKNOWN: {
+    what: 'No shared map, set or counter has this name.',
+    remedy: '`lattice state list` shows the names.',
+  },
   STATE_FULL: {
     what: 'The shared state reached its document limit; only existing documents can be updated.',
     remedy: 'Remove retired devices, or raise `state.docsMax` on every gateway.',
@@ -707,6 +711,10 @@ export const ERROR_CODES = {
   OUT_OF_SCOPE: {
     what: 'This is not available to a user who is limited to some devices.',
     remedy: 'Ask an operator, who can change the limit with `lattice user set`.',
+  },
+  PREFIX_NOT_GRANTED: {
+    what: "The name of the key, lock or shared state is outside the account's prefixes.",
+    remedy: 'Start the name with a granted prefix, or grant another with `lattice user acl USER --prefix PREFIX/`.',
   },
   KEY_RESERVED: {
     what: 'Keys under lattice/ are reserved for internal use.',

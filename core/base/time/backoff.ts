@@ -12,7 +12,7 @@ export interface BackoffBounds {
  * Exponential backoff with equal jitter (M. Brooker, "Exponential Backoff And Jitter", 2015), so that a fleet does not reconnect
  * all at once. `attempt` is 0 after the first failure.
  */
-export function backoffMs(attempt: number, random: Random, { firstMs, lastMs } = BACKOFF): number {
+export function backoffMs(attempt: number, random: Pick<Random, 'next'>, { firstMs, lastMs } = BACKOFF): number {
   const ceilingMs = Math.min(lastMs, firstMs * 2 ** Math.min(attempt, 16));
   return ceilingMs / 2 + random.next() * (ceilingMs / 2);
 }

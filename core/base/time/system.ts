@@ -25,7 +25,8 @@ function machineOffsetMs(): number {
   return offsetMs;
 }
 
-const OFFSET_MS = machineOffsetMs();
+/** A browser has no `process`. */
+const OFFSET_MS = typeof globalThis.process?.hrtime === 'function' ? machineOffsetMs() : 0;
 
 /**
  * Shifts a delay by up to half of COARSE_GRID_MS, so that it ends on or nearer to a multiple of COARSE_GRID_MS (of a second, for a delay of

@@ -13,6 +13,8 @@ interface Details {
   isLocalOnly?: true;
   /** Staff may call the operation as an operator may. */
   staff?: true;
+  /** An account that has prefixes may call the operation, whatever its role and scope. The handler must keep it to them. */
+  prefixed?: true;
   /** How the operation treats a user who is limited to some devices. Default: it refuses. */
   scope?: ScopeRule;
   /**
@@ -26,6 +28,8 @@ interface Details {
   isSelfAudited?: true;
   /** Whether a client may safely retry after a lost response. Always true for GET. */
   isIdempotent?: boolean;
+  /** The handler recognizes a retry by the header `lattice-request`, and applies the change once. */
+  isDeduplicated?: true;
   params?: z.ZodType;
   query?: z.ZodType;
   /** For documentation only; the handler reads the headers itself. */

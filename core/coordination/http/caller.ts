@@ -1,9 +1,14 @@
-import { randomBytes } from 'node:crypto';
-import { z } from 'zod';
 import { LatticeError } from '../../base/errors/index.ts';
 import type { Random } from '../../base/random/index.ts';
 import { backoffMs, type Clock, delay } from '../../base/time/index.ts';
-import { type Call, type Operation, type Output, send, urlOf } from '../../clients/gateway-client/index.ts';
+import {
+  type Account,
+  type Call,
+  type Operation,
+  type Output,
+  send,
+  urlOf,
+} from '../../clients/gateway-client/index.ts';
 import { COORDINATION_PATH, REPEATED_HEADER, REQUEST_HEADER, TIMEOUT_HEADER } from '../../operations/coordination.ts';
 import { type RequestTimes, RequestWindow } from '../request-window.ts';
 import type { CallOptions } from '../types.ts';
@@ -17,7 +22,7 @@ export const RETRY_BACKOFF = { firstMs: 20, lastMs: 500 } as const;
 /** Limit on changes in flight. Must stay below the state machine's deduplication window, `requestsPerClientMax`. */
 const REQUESTS_MAX = 48;
 
-export interface HttpTarget {
+export interface HttpTarget extends Pick<Account, 'fetch'> {
   /** The gateways' HTTP API URLs (http://host:port), in failover order. */
   gateways: readonly string[];
   username: string;
@@ -26,7 +31,7 @@ export interface HttpTarget {
 
 export interface CallerDeps {
   clock: Clock;
-  random: Random;
+  random: Pick<Random, 'next'>;
 }
 
 type Request<Op extends Operation> = Pick<Call<Op>, 'params' | 'query' | 'body'>;
@@ -41,7 +46,7 @@ export class GatewaysCaller {
   readonly deps: CallerDeps;
   readonly #closed = new AbortController();
   readonly #window: RequestWindow;
-  readonly #client = `http-${randomBytes(12).toString('hex')}`;
+  readonly #client = `http-${crypto.getRandomValues(new Uint8Array(12)).toHex()}`;
   #preferred = 0;
 
   constructor(target: HttpTarget, deps: CallerDeps) {
@@ -59,21 +64,21 @@ export class GatewaysCaller {
     this.#closed.abort();
   }
 
-  /** Rejects with the errors documented on Coordinator. */
+  /** `attemptMs` is the time to wait for one gateway. Rejects with the errors documented on Coordinator. */
   async call<Op extends Operation>(
     op: Op,
     request: Request<Op>,
-    { timeoutMs = TIMEOUT_MS_DEFAULT, signal }: CallOptions = {},
+    { timeoutMs = TIMEOUT_MS_DEFAULT, signal, attemptMs = ATTEMPT_MS }: CallOptions & { attemptMs?: number } = {},
   ): Promise<Output<Op, 'response'>> {
     const what = nameOf(op, request);
     if (this.closed.aborted) throw closedError(what);
     if (signal?.aborted) {
       throw new LatticeError('COORDINATION_UNAVAILABLE', `${what} was aborted before it was sent.`);
     }
-    if (!isDeduplicated(op)) return this.#attempts(op, request, { timeoutMs, signal }, {});
+    if (!op.isDeduplicated) return this.#attempts(op, request, { timeoutMs, signal, attemptMs }, {});
     return this.#window.run({ timeoutMs, signal }, (sequence, leftMs) => {
       const name = { [REQUEST_HEADER]: `${this.#client}/${sequence}` };
-      return this.#attempts(op, request, { timeoutMs: leftMs, signal }, name);
+      return this.#attempts(op, request, { timeoutMs: leftMs, signal, attemptMs }, name);
     });
   }
 
@@ -99,11 +104,11 @@ export class GatewaysCaller {
   async #attempts<Op extends Operation>(
     op: Op,
     request: Request<Op>,
-    { timeoutMs, signal }: RequestTimes,
+    { timeoutMs, signal, attemptMs }: RequestTimes & { attemptMs: number },
     headers: Record<string, string>,
   ): Promise<Output<Op, 'response'>> {
     const { clock, random } = this.deps;
-    const [what, isOnce] = [nameOf(op, request), !op.isIdempotent && !isDeduplicated(op)];
+    const [what, isOnce] = [nameOf(op, request), !op.isIdempotent && !op.isDeduplicated];
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const abandoned = AbortSignal.any([this.closed, ...(signal === undefined ? [] : [signal])]);
     let mayBeDone = false;
@@ -113,7 +118,7 @@ export class GatewaysCaller {
       const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
       const late = new AbortController();
       // A non-idempotent request cannot fail over, so it gets all the remaining time.
-      const waitedMs = isOnce ? leftMs : Math.min(leftMs, ATTEMPT_MS);
+      const waitedMs = isOnce ? leftMs : Math.min(leftMs, attemptMs);
       const timer = clock.setTimer(waitedMs, () =>
         late.abort(new Error(`no response within ${Math.round(waitedMs)} ms`)),
       );
@@ -131,8 +136,10 @@ export class GatewaysCaller {
         });
         const text = await response.text();
         if (!response.ok) throw answerFault(response.status, text, base);
-        const answer = op.response?.safeParse(text === '' ? undefined : JSON.parse(text));
-        if (answer?.success !== false) return answer?.data as Output<Op, 'response'>;
+        const data = text === '' ? undefined : JSON.parse(text);
+        // A browser's operations have no schemas.
+        const answer = op.response?.safeParse(data) ?? { success: true, data };
+        if (answer.success) return answer.data as Output<Op, 'response'>;
         throw answerFault(response.status, '', base);
       } catch (cause) {
         fault = asFault(cause, base);
@@ -165,8 +172,6 @@ export class GatewaysCaller {
   }
 }
 
-const isDeduplicated = ({ headers }: Operation): boolean =>
-  headers instanceof z.ZodObject && REQUEST_HEADER in headers.shape;
 const nameOf = (op: Operation, { params = {} }: { params?: object }): string =>
   `${op.method} ${urlOf(op, { params }).replace(`${COORDINATION_PATH}/`, '')}`;
 

@@ -34,6 +34,7 @@ export function answerFault(status: number, text: string, base: string): Fault {
   // A Coordinator has one code for an invalid request, whichever driver checks it.
   if (error.code === 'REQUEST_INVALID')
     return { outcome: 'refused', error: new LatticeError('COORDINATION_REJECTED', error.message) };
-  if (error.code === 'COORDINATION_UNAVAILABLE') return { outcome: 'undone', error };
+  // A gateway that has just started throttles every login until it has the accounts.
+  if (error.code === 'COORDINATION_UNAVAILABLE' || error.code === 'AUTH_THROTTLED') return { outcome: 'undone', error };
   return { outcome: error.code === 'COORDINATION_TIMEOUT' ? 'unknown' : 'refused', error };
 }

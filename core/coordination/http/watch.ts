@@ -3,6 +3,7 @@ import { backoffMs, delay } from '../../base/time/index.ts';
 import { errorOf } from '../../clients/gateway-client/index.ts';
 import { COORDINATION, HEARTBEAT_MS, type WatchLine } from '../../operations/coordination.ts';
 import type { KeyRange, WatchBatch } from '../../protocol/kv-store.ts';
+import { isTransient } from '../retry.ts';
 import { type GatewaysCaller, RETRY_BACKOFF } from './caller.ts';
 
 /** Fail over when a gateway has been silent this long. */
@@ -51,7 +52,7 @@ export async function* watchHttp(
 /** Whether the error is transient. Other codes mean a bad request; errors that are not LatticeErrors come from the connection. */
 function isTransientError(error: unknown): boolean {
   if (!(error instanceof LatticeError)) return true;
-  return error.code === 'COORDINATION_UNAVAILABLE' || error.code === 'COORDINATION_TIMEOUT';
+  return isTransient(error);
 }
 
 async function* watchLines(
@@ -73,7 +74,7 @@ async function* watchLines(
       rest += decoder.decode(chunk, { stream: true });
       const lines = rest.split('\n');
       rest = lines.pop() as string;
-      for (const line of lines) yield COORDINATION.watch.response.parse(JSON.parse(line));
+      for (const line of lines) yield COORDINATION.watch.response?.parse(JSON.parse(line)) ?? JSON.parse(line);
       timer = arm();
     }
   } finally {

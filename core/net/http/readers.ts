@@ -24,6 +24,8 @@ declare module 'fastify' {
   interface FastifyContextConfig {
     /** Whether devices may also read the route, with their release passwords. */
     isForDevices?: boolean;
+    /** An account that has prefixes may use the route, whatever its scope. */
+    isForPrefixes?: boolean;
     /** The route takes no password, and authenticates its callers itself. */
     hasOwnAuthentication?: boolean;
     scope?: ScopeRule | undefined;
@@ -49,7 +51,8 @@ export function letReadersIn(app: FastifyInstance, authenticator: Authenticator,
     }
     if (result.outcome === 'wrong' || !READERS.has(result.identity.role)) return refuse(reply, 401, 'AUTH_FAILED');
     if (needsTls(authenticator, result.identity, request.socket)) return refuse(reply, 403, 'TLS_REQUIRED');
-    if (result.identity.scope && !admitsScope(request.routeOptions.config.scope))
+    const { scope, isForPrefixes } = request.routeOptions.config;
+    if (result.identity.scope && !admitsScope(scope) && !(isForPrefixes && result.identity.prefixes))
       return refuse(reply, 403, 'OUT_OF_SCOPE');
     request.identity = result.identity;
     return undefined;

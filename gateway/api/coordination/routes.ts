@@ -8,6 +8,7 @@ import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { type Act, auditLogLines, checkedAppend } from '../../cluster/audit-log/index.ts';
 import { type AuditParts, auditedRequest } from '../audit.ts';
 import { requireOperator, router } from '../router.ts';
+import { Confinement } from './confinement.ts';
 import { callOptions, changeOptions, rangeOf } from './requests.ts';
 import { checkNotReserved, visibleTo } from './reserved.ts';
 import { ndjson, watchLines } from './streams.ts';
@@ -29,40 +30,48 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
     const watches = quotasOf(scope).of('KV watches', WATCHES_MAX);
 
     scope.addHook('preClose', async () => closing.abort());
-    // Every method but GET needs the operator role. As a hook, this also covers HEAD.
-    scope.addHook('onRequest', async (request) => void (request.method === 'GET' || requireOperator(request)));
+    // A HEAD request would hold a watch or read a range for nothing.
+    scope.addHook('onRequest', async (request) => void (request.method === 'HEAD' && requireOperator(request)));
     const { coordinator } = agreement;
-    const optionsOf = ({ headers }: FastifyRequest) => changeOptions(coordinator, headers);
+    const confined = new Confinement(coordinator);
+    const optionsOf = async ({ headers, identity }: FastifyRequest) =>
+      confined.ownKey(identity, await changeOptions(coordinator, headers));
+    const readOf = ({ headers }: FastifyRequest) => ({ timeoutMs: callOptions(headers).timeoutMs });
 
     route(SITE.consensus, async () => {
       const history = coordinator.status({ timeoutMs: 1_000 }).catch(() => undefined);
       return { ...seen(await agreement.status()), compactedRevision: (await history)?.compactedRevision };
     });
     route(SITE.range, async ({ query: { key, prefix, from, to, ...options } }, { headers, identity }) => {
-      const found = await coordinator.range(rangeOf({ key, prefix, from, to }), {
-        ...callOptions(headers),
-        ...options,
-      });
+      const range = rangeOf({ key, prefix, from, to });
+      confined.checkRange(identity, range);
+      const found = await coordinator.range(range, { ...callOptions(headers), ...options });
       return { ...found, keyValues: found.keyValues.map(visibleTo(identity)) };
     });
     route(COORDINATION.transaction, async ({ body }, request) => {
       checkNotReserved(body);
+      await confined.checkTransaction(request.identity, body, readOf(request));
       return coordinator.transaction(body, await optionsOf(request));
     });
-    route(COORDINATION.grant, async ({ body }, request) =>
-      coordinator.grantLease(body.ttlMs, await optionsOf(request)),
+    route(COORDINATION.grant, ({ body }, request) =>
+      confined.owned(request.identity, readOf(request), async () =>
+        coordinator.grantLease(body.ttlMs, await optionsOf(request)),
+      ),
     );
-    route(COORDINATION.keepAlive, async ({ params }, request) =>
-      coordinator.keepAlive(params.id, await optionsOf(request)),
-    );
-    route(COORDINATION.revoke, async ({ params }, request) =>
-      coordinator.revokeLease(params.id, await optionsOf(request)),
-    );
+    route(COORDINATION.keepAlive, async ({ params }, request) => {
+      await confined.checkLease(request.identity, params.id, readOf(request));
+      return coordinator.keepAlive(params.id, await optionsOf(request));
+    });
+    route(COORDINATION.revoke, async ({ params }, request) => {
+      await confined.checkLease(request.identity, params.id, readOf(request));
+      return coordinator.revokeLease(params.id, await optionsOf(request));
+    });
     route(COORDINATION.compact, async ({ body }, request) =>
       coordinator.compact(body.revision, await optionsOf(request)),
     );
     route(COORDINATION.watch, ({ query, user }, { identity }, reply) => {
       const wanted = { ...query, range: rangeOf(query), visible: visibleTo(identity) };
+      confined.checkRange(identity, wanted.range);
       if (!watches.takeUntilClosed(reply.raw, user)) {
         const what = `This gateway has reached its limit of ${WATCHES_MAX} watches.`;
         throw new LatticeError('COORDINATION_UNAVAILABLE', what);

@@ -160,7 +160,8 @@ function serve(app: FastifyInstance, site: Given): void {
       // A `reader` can subscribe to everything anyway.
       const { role = acl?.subscribe.length ? 'client' : 'reader' } = body;
       assertDirect(request, { password, acl, bridge, role: role === 'client' || undefined });
-      const more = { acl: auth.mergeGrants(acl ?? {}), bridgeSinceMs: bridge ? 0 : undefined, isUnprefixed: bridge };
+      const grants = { ...auth.mergeGrants(acl ?? {}), ...auth.validPrefixes(acl?.prefixes) };
+      const more = { acl: grants, bridgeSinceMs: bridge ? 0 : undefined, isUnprefixed: bridge };
       return issue(request, body, (editor) => assertNew(editor, { username, role, scope }), more);
     },
     listed,

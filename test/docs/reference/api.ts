@@ -6,7 +6,7 @@ export type Content = z.ZodType | Record<string, z.ZodType>;
 export interface Route {
   summary: string;
   /** The role that may call the route. Default: reader for GET, otherwise operator. */
-  access?: 'public' | 'reader' | 'reader, device' | 'staff' | 'operator' | 'internal';
+  access?: 'public' | 'reader' | 'reader, device' | 'staff' | 'operator' | 'operator, prefix' | 'internal';
   query?: z.ZodType;
   headers?: z.ZodType;
   body?: Content;

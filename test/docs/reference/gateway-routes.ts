@@ -33,7 +33,7 @@ function routeOf(op: Operation): [string, Route] {
   const { summary, query, headers, body, status, responseType = 'application/json' } = op;
   const route: Route = {
     summary,
-    access: op.staff ? 'staff' : ACCESS[op.access],
+    access: op.staff ? 'staff' : op.prefixed && op.access === 'operator' ? 'operator, prefix' : ACCESS[op.access],
     ...(query && { query }),
     ...(headers && { headers }),
     ...(body && {
