@@ -55,6 +55,7 @@ import { addShimCommand } from './commands/shim.ts';
 import { addSimCommand } from './commands/sim/command.ts';
 import { addSiteCommands } from './commands/site/command.ts';
 import { addSsoCommands } from './commands/sso/command.ts';
+import { addStateCommands } from './commands/state/command.ts';
 import { addStatusCommand } from './commands/status/command.ts';
 import { addStoreCommands } from './commands/store/command.ts';
 import { addSubCommand } from './commands/sub/command.ts';
@@ -151,6 +152,7 @@ export function createProgram(entry: string): Command {
 
   program.commandsGroup('Coordination:');
   addKvCommands(program);
+  addStateCommands(program);
   addLockCommand(program);
 
   program.commandsGroup('Services:');

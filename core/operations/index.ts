@@ -32,6 +32,7 @@ import { SITE } from './site.ts';
 import { SITE_FILE } from './site-file.ts';
 import { SITES } from './sites.ts';
 import { SSO } from './sso.ts';
+import { STATE } from './state.ts';
 import { TOKENS } from './tokens.ts';
 import { TOTALS } from './totals.ts';
 import { ARTIFACTS, DEPLOYMENTS, ROLLOUTS } from './updates.ts';
@@ -80,6 +81,7 @@ const AREAS = [
   SITE_FILE,
   SITES,
   SSO,
+  STATE,
   HUB,
   HUB_HISTORY,
 ];

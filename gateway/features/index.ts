@@ -38,6 +38,7 @@ import { siteSettings } from './settings/feature.ts';
 import { siteFile } from './site-file/feature.ts';
 import { sites } from './sites/feature.ts';
 import { sso } from './sso/feature.ts';
+import { userState } from './state/feature.ts';
 import { tokens } from './tokens/feature.ts';
 import { trustedProxies } from './trusted-proxies/feature.ts';
 import { updates } from './updates/feature.ts';
@@ -64,6 +65,7 @@ export const FEATURES: readonly Feature[] = [
   sites,
   boards,
   notes,
+  userState,
   sso,
   users,
   tokens,

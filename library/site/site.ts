@@ -2,6 +2,7 @@ import { type Account, callGateways } from '../../core/clients/gateway-client/in
 import { SITE } from '../../core/operations/site.ts';
 import { consumeWith } from './consume.ts';
 import { Link } from './link.ts';
+import { toolsOf } from './tools.ts';
 
 export type Site = ReturnType<typeof siteOf>;
 
@@ -20,6 +21,7 @@ function siteOf(link: Link) {
     consume: consumeWith(link),
 
     // Coordination and shared state.
+    ...toolsOf(link),
 
     /** Releases locks and leadership, ends consumers and watches, and aborts the requests in flight. Idempotent. */
     close: (): Promise<void> => link.close(),

@@ -39,6 +39,8 @@ export const SITE_WIDE = {
     'GET /rollouts',
     'GET /deployments',
     'GET /backups',
+    'GET /state',
+    'GET /state/value',
     'GET /v1/coordination/status',
     'GET /v1/coordination/range',
     'GET /v1/coordination/ledger',

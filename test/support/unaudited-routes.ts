@@ -44,6 +44,7 @@ export const UNAUDITED: Record<string, string[]> = {
     'POST /artifacts/releases/:name/:version/check',
   ],
   "hold applications' keys and leases, and cannot write Lattice's own keys": [
+    'POST /state/changes',
     'POST /v1/coordination/transaction',
     'POST /v1/coordination/compact',
     'POST /v1/coordination/leases',

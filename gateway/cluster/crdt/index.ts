@@ -1,4 +1,6 @@
+export type { Entry } from './core/entry.ts';
 export type { Place, StateValue } from './core/index.ts';
+export { isThere } from './core/state.ts';
 export { JsonDoc } from './json-doc.ts';
 export type { SharedStateOptions } from './options.ts';
 export { SharedState } from './shared-state.ts';

@@ -16,6 +16,7 @@ GET /metrics reader
 GET /metrics/readings reader
 GET /query reader console
 GET /time reader console
+GET /time/now reader
 POST /time/set operator time.set
 GET /shards reader console
 POST /shards/weights/:gateway operator console fleet.shards.weight
@@ -257,6 +258,9 @@ POST /restore/readings admin console restore.readings.start
 GET /restore/readings admin console
 POST /restore/readings/audit admin restore.readings
 GET /v1/admin/site reader console
+GET /state reader
+GET /state/value reader
+POST /state/changes operator
 GET /v1/coordination/status reader console
 GET /v1/coordination/range reader console
 GET /v1/coordination/ledger reader console
