@@ -24,6 +24,7 @@ import { NODES } from './nodes.ts';
 import { NOTES } from './notes.ts';
 import { PI } from './pi.ts';
 import { PRICES } from './prices.ts';
+import { PROFILES } from './profiles.ts';
 import { READINGS_BACK } from './readings-back.ts';
 import { RECOVERY } from './recovery.ts';
 import { REPORTS } from './reports.ts';
@@ -52,6 +53,7 @@ const AREAS = [
   IMPORT,
   INPUTS,
   METRIC_SETTINGS,
+  PROFILES,
   SHADOWS,
   FLEET,
   DELIVERY,

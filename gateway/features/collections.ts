@@ -13,6 +13,7 @@ import { NOTE_RECORDS } from './notes/notes.ts';
 import { CONTACT_SERVICES, CONTACTS } from './notifications/index.ts';
 import { INSTALL_TOKENS } from './pi/tokens.ts';
 import { PRICE_LIST } from './prices/prices.ts';
+import { PROFILE_RECORDS } from './profiles/collection.ts';
 import { MAIL_LIST } from './reports/mails.ts';
 import { SIGN_ON } from './sso/collection.ts';
 import { DEPLOYMENT_RECORDS } from './updates/collection.ts';
@@ -23,6 +24,7 @@ import { RECOVERY_CODES } from './users/recovery-codes.ts';
 /** The collections of all user-defined records. When a device is renamed, they are updated in this order. */
 export const COLLECTIONS: readonly Declaration[] = [
   LABELS,
+  PROFILE_RECORDS,
   AUTOMATION_RULES,
   AWAY,
   ALERT_RULES,

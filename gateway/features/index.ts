@@ -27,6 +27,7 @@ import { pi } from './pi/feature.ts';
 import { polling } from './polling/feature.ts';
 import { prices } from './prices/feature.ts';
 import { problems } from './problems/feature.ts';
+import { profiles } from './profiles/feature.ts';
 import { prometheus } from './prometheus/feature.ts';
 import { recordCheck } from './record-check/feature.ts';
 import { recovery } from './recovery/feature.ts';
@@ -52,6 +53,7 @@ export const FEATURES: readonly Feature[] = [
   siteSettings,
   metrics,
   devices,
+  profiles,
   pi,
   auditNotices,
   enrolment,

@@ -7,17 +7,7 @@ import {
   rescalesMarker,
 } from '../../core/protocol/index.ts';
 import { Column, FLAGS, interned, NONE, type ReadingBatch, Reshape, Shape, type Stage } from '../series/index.ts';
-
-/** A device's settings by metric, for the receive times from `fromMs` to before `untilMs`. Any change replaces the object, and empties its range. */
-export interface Period {
-  readonly fromMs: number;
-  untilMs: number;
-  readonly settings: ReadonlyMap<string, MetricSetting>;
-  /** When each metric's setting last changed. */
-  readonly sinceMs: ReadonlyMap<string, number>;
-  /** Whether `settings` includes a change that is dated in the future, as happens after the clock was set back. */
-  readonly isEarly?: boolean;
-}
+import type { Period } from './period.ts';
 
 interface Periods {
   at(key: string, atMs: number, last?: Period): Period | undefined;

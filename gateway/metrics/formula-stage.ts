@@ -1,7 +1,7 @@
 import type { Value } from '../../core/protocol/expression/index.ts';
 import { isRescaled, rawFieldOf } from '../../core/protocol/index.ts';
 import { Column, FLAGS, liveValue, NONE, type ReadingBatch, Reshape, Shape, type Stage } from '../series/index.ts';
-import type { Period } from './calibration.ts';
+import type { Period } from './period.ts';
 import { corrected, type Formula, type FormulaBook, resultOf } from './formulas.ts';
 import { type Input, inputOf, type Moment, type Samples } from './samples.ts';
 import type { MetricSettings } from './settings.ts';
@@ -173,7 +173,10 @@ function programOf(shape: Shape, period: Period | undefined, book: FormulaBook):
     return slot;
   };
   for (const metric of formulas.keys()) slotOf(metric);
-  for (const metric of book.watched.get(key) ?? []) kept.push(slotOf(metric));
+  // The book does not list the devices that have a formula from a profile.
+  const ownInputs = [...formulas.values()].flatMap(({ inputs }) => inputs.filter((input) => input.key === key));
+  for (const metric of new Set([...(book.watched.get(key) ?? []), ...ownInputs.map(({ metric }) => metric)]))
+    kept.push(slotOf(metric));
   const read = [...slots.values()].filter(({ field }) => field !== NONE);
   return { period, watched: book.watched, read, steps, kept, variants: new Map() };
 }

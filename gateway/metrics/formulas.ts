@@ -1,9 +1,9 @@
 import { type Expression, evaluate, parseExpression, type Value } from '../../core/protocol/expression/index.ts';
 import { isRescaled, type MetricSetting } from '../../core/protocol/index.ts';
-import type { Period } from './calibration.ts';
+import type { Period } from './period.ts';
 import { calibrated } from './calibration.ts';
 import { type Input, inputOf } from './samples.ts';
-import type { MetricSettings } from './settings.ts';
+import { inputsOf, type MetricSettings } from './settings.ts';
 
 export interface Formula {
   output: Input;
@@ -17,9 +17,12 @@ export interface Formula {
 export type Formulas = ReadonlyMap<string, Formula>;
 const NO_FORMULAS: Formulas = new Map();
 
+/** The devices of a profile share its setting, and so parse its formula once. */
+const expressions = new WeakMap<MetricSetting, Expression>();
+
 /** Throws USAGE. */
 export function compileFormula(key: string, metric: string, setting: MetricSetting): Formula {
-  const expression = parseExpression(setting.formula ?? '');
+  const expression = expressions.getOrInsertComputed(setting, () => parseExpression(setting.formula ?? ''));
   const site = key.slice(0, key.indexOf('/'));
   const inputs = expression.references.map(({ metric, device }) =>
     inputOf(device === undefined ? key : `${site}/${device}`, metric),
@@ -53,11 +56,11 @@ export class FormulaBook {
 
   constructor(settings: MetricSettings) {
     this.#settings = settings;
-    this.#changed = new Set(settings.keys());
+    this.#changed = new Set([...settings.keys(), ...(settings.profiles?.hasMetrics ? [settings.everyKey] : [])]);
     settings.onChange((key) => this.#changed.add(key));
   }
 
-  /** The newest formulas, by device and metric. */
+  /** The newest formulas that devices have of their own, by device and metric. */
   get latest(): ReadonlyMap<string, Formulas> {
     if (this.#changed.size > 0) this.#refresh();
     return this.#latest;
@@ -74,7 +77,8 @@ export class FormulaBook {
   }
 
   get({ key, metric }: Pick<Input, 'key' | 'metric'>): Formula | undefined {
-    return this.latest.get(key)?.get(metric);
+    const own = this.latest.get(key)?.get(metric);
+    return this.#settings.profiles?.hasMetrics ? this.of(key, this.#settings.latest(key)).get(metric) : own;
   }
 
   of(key: string, period: Period | undefined): Formulas {
@@ -94,7 +98,7 @@ export class FormulaBook {
   }
 
   /** The inputs through which a formula depends on its own result, if it does. `own` replaces its device's newest formulas. */
-  cycleOf({ output, inputs }: Formula, own = this.latest.get(output.key)): Input[] | undefined {
+  cycleOf({ output, inputs }: Formula, own = this.of(output.key, this.#settings.latest(output.key))): Input[] | undefined {
     const seen = new Set<Formula>();
     const search = (from: readonly Input[]): Input[] | undefined => {
       for (const input of from) {
@@ -109,9 +113,10 @@ export class FormulaBook {
   }
 
   #refresh(): void {
-    let isChanged = false;
+    const { everyKey, profiles } = this.#settings;
+    let isChanged = this.#changed.delete(everyKey);
     for (const key of this.#changed) {
-      const [before = NO_FORMULAS, after] = [this.#latest.get(key), this.of(key, this.#settings.latest(key))];
+      const [before = NO_FORMULAS, after] = [this.#latest.get(key), this.of(key, this.#settings.own(key))];
       for (const [metric, formula] of before) if (!after.has(metric)) this.removed.add(formula);
       if (after.size > 0) this.#latest.set(key, after);
       else this.#latest.delete(key);
@@ -120,8 +125,12 @@ export class FormulaBook {
     this.#changed.clear();
     if (!isChanged) return;
     const watched = new Map<string, Set<string>>();
-    for (const { inputs } of this.all())
-      for (const { key, metric } of inputs) watched.set(key, (watched.get(key) ?? new Set()).add(metric));
+    const shared = (profiles?.all ?? []).flatMap(({ metrics = {} }) => Object.values(metrics));
+    const inputs = [
+      ...this.all().flatMap((each) => each.inputs),
+      ...shared.flatMap(({ formula }) => inputsOf(everyKey, formula)).filter(({ key }) => key !== everyKey),
+    ];
+    for (const { key, metric } of inputs) watched.set(key, (watched.get(key) ?? new Set()).add(metric));
     this.#watched = watched;
   }
 }

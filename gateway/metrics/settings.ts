@@ -2,6 +2,7 @@ import { type Clock, DAY_MS, delay } from '../../core/base/time/index.ts';
 import type { Calibration } from '../../core/history/index.ts';
 import { parseExpression, renameDevice } from '../../core/protocol/expression/index.ts';
 import {
+  isProbe,
   METRIC_OPTIONS,
   type MetricChange,
   type MetricOption,
@@ -9,7 +10,9 @@ import {
   metricSettingSchema,
 } from '../../core/protocol/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
-import { calibrated, type Period } from './calibration.ts';
+import { calibrated } from './calibration.ts';
+import { AHEAD_MS_MAX, type Period, PeriodDraft } from './period.ts';
+import type { Profiles } from './profiles.ts';
 import type { Input } from './samples.ts';
 
 /*
@@ -24,13 +27,11 @@ const VERSIONS_MAX = 32;
 const LEAD_MS = { alone: 200, shared: 1_000 };
 /** The time allowed for a broker's clock to lag behind this gateway's. */
 const SKEW_MS = { alone: 10, shared: 250 };
-/** A version that is dated further ahead shows that a clock is or was wrong. It applies at once. */
-const AHEAD_MS_MAX = 5_000;
 const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
 /** A cleared option is remembered this long, for messages that are read late. */
 const CLEARED_AGE_MS_MAX = 30 * DAY_MS;
 
-const NOT_READ: Period = { fromMs: 0, untilMs: Number.NEGATIVE_INFINITY, settings: new Map(), sinceMs: new Map() };
+const PERIODS_MAX = 500_000;
 
 export type DeviceChange = [key: string, metric: string, change: MetricChange];
 export const CLEAR_ALL: MetricChange = Object.fromEntries(METRIC_OPTIONS.map((option) => [option, null]));
@@ -41,24 +42,39 @@ export interface MetricSettingsOptions {
   /** Mesh time, which is also the clock of the receive times. */
   nowMs: () => number;
   isAlone: () => boolean;
+  profiles?: Profiles;
 }
 
-/** The users' settings for each device (by `site/device`) and metric, versioned by the receive time from which they apply. */
+/**
+ * The users' settings for each device (by `site/device`) and metric, versioned by the receive time from which they apply. A device's own
+ * settings cover those of its profiles, option by option.
+ */
 export class MetricSettings {
   readonly #options: MetricSettingsOptions;
-  /** The period last asked for, of each device that has or had settings. */
+  readonly profiles: Profiles | undefined;
+  /** Stands for all devices where a profile has changed. */
+  readonly everyKey: string;
+  /** The devices that have or had settings of their own. */
+  readonly #keys = new Set<string>();
+  /** The period last asked for, of each of those, and of every device while a profile has metric settings. */
   readonly #periods = new Map<string, Period>();
   readonly #listeners: ((key: string) => void)[] = [];
 
   constructor(options: MetricSettingsOptions) {
     this.#options = options;
     const { state } = options.shared;
-    for (const { key } of state.docs(METRIC_COLLECTION)) this.#periods.set(key, NOT_READ);
+    [this.profiles, this.everyKey] = [options.profiles, `${options.profiles?.site}/*`];
+    for (const { key } of state.docs(METRIC_COLLECTION)) this.#keys.add(key);
+    const changed = (key: string): void => {
+      for (const each of key === this.everyKey ? this.#periods.keys() : [key]) this.#replace(each, undefined);
+      for (const listener of this.#listeners) listener(key);
+    };
     state.onChange(({ collection, key }) => {
       if (collection !== METRIC_COLLECTION) return;
-      this.#replace(key, NOT_READ);
-      for (const listener of this.#listeners) listener(key);
+      if (key !== this.everyKey) this.#keys.add(key);
+      changed(key);
     });
+    this.profiles?.onChange((device = '*') => changed(`${this.profiles?.site}/${device}`));
   }
 
   /** Calls back for local and replicated changes, possibly before they apply. The listener must not read the settings at once. */
@@ -66,26 +82,36 @@ export class MetricSettings {
     this.#listeners.push(listener);
   }
 
-  /** The devices that have or had settings. */
+  /** The devices that have or had settings of their own. */
   keys(): IterableIterator<string> {
-    return this.#periods.keys();
+    return this.#keys.keys();
   }
 
   /** The settings for a reading that was received at `atMs`. Passing the `last` result for the device saves a lookup. */
   at(key: string, atMs: number, last?: Period): Period | undefined {
     if (last !== undefined && this.#holds(last, atMs)) return last;
-    const known = this.#periods.size === 0 ? undefined : this.#periods.get(key);
-    if (known === undefined || this.#holds(known, atMs)) return known;
-    const period = this.#read(key, atMs);
-    this.#replace(key, period);
-    return period;
+    if (!this.#mayHave(key)) return undefined;
+    let period = this.#periods.get(key);
+    if (period === undefined || !this.#holds(period, atMs)) {
+      // Devices that have come and gone must not fill the memory.
+      if (this.#periods.size >= PERIODS_MAX) for (const each of this.#periods.keys()) this.#replace(each, undefined);
+      period = this.#read(key, atMs);
+      this.#replace(key, period);
+    }
+    return this.#unlessEmpty(key, period);
   }
 
   /** The newest settings, including a change that is about to apply. */
   latest(key: string): Period | undefined {
+    if (!this.#mayHave(key)) return undefined;
     const known = this.#periods.get(key);
-    if (known === undefined || known.untilMs === Number.POSITIVE_INFINITY) return known;
-    return this.#read(key, Number.POSITIVE_INFINITY);
+    const isLatest = known?.untilMs === Number.POSITIVE_INFINITY;
+    return this.#unlessEmpty(key, isLatest ? known : this.#read(key, Number.POSITIVE_INFINITY));
+  }
+
+  /** Like `latest`, but without what comes from profiles. */
+  own(key: string): Period | undefined {
+    return this.#keys.has(key) ? this.#read(key, Number.POSITIVE_INFINITY, false) : undefined;
   }
 
   /**
@@ -98,10 +124,15 @@ export class MetricSettings {
     if (known !== undefined) return known;
     // The empty list ends a cycle of formulas.
     seen.set(`${key} ${metric}`, []);
-    const own: Calibration[] = (['scale', 'offset', 'formula'] as const)
-      .flatMap((option) => versionsOf(state.leaf(placeOf(key, metric, option))?.value).map(([ms]) => ms))
+    const options = ['scale', 'offset', 'formula'] as const;
+    const ownMs = options.flatMap((each) => versionsOf(state.leaf(placeOf(key, metric, each))?.value).map(([ms]) => ms));
+    const device = this.#profiled(key);
+    const own: Calibration[] = [...ownMs, ...((device && this.profiles?.changesMs(device, metric)) || [])]
       .sort((one, other) => one - other)
-      .map((fromMs) => ({ ...this.#read(key, fromMs)?.settings.get(metric), fromMs }));
+      .map((fromMs) => ({ ...this.#read(key, fromMs).settings.get(metric), fromMs }))
+      .filter(
+        (one, at, all) => ownMs.includes(one.fromMs) || options.some((each) => one[each] !== all[at - 1]?.[each]),
+      );
     let inputsMs: number | undefined;
     const all = own.flatMap((version, at) => {
       const times = inputsOf(key, version.formula)
@@ -118,8 +149,9 @@ export class MetricSettings {
 
   /** Converts a value that was received at `seenMs` to the calibration at `atMs`. */
   recalibrated({ key, metric }: Pick<Input, 'key' | 'metric'>, value: number, seenMs: number, atMs: number): number {
-    const newest = this.#periods.size === 0 ? undefined : this.#periods.get(key);
-    if (newest === undefined || (newest.fromMs <= seenMs && atMs < newest.untilMs)) return value;
+    if (!this.#mayHave(key)) return value;
+    const newest = this.#periods.get(key);
+    if (newest !== undefined && newest.fromMs <= seenMs && atMs < newest.untilMs) return value;
     // `at` comes last, so that the period that it caches is the present one.
     const [old = {}, now = {}] = [this.#read(key, seenMs), this.at(key, atMs)].map((each) =>
       each?.settings.get(metric),
@@ -128,8 +160,12 @@ export class MetricSettings {
     return calibrated((value - (old.offset ?? 0)) / (old.scale ?? 1), now.scale ?? 1, now.offset ?? 0);
   }
 
-  /** The present formulas of a site's devices, and the past and planned ones. `?` stands for those that are no longer remembered. */
+  /**
+   * The present formulas of a site's devices, and the past and planned ones. `?` stands for those that are no longer remembered.
+   * A profile's are listed for the device `*`.
+   */
   *formulaVersions(site: string): Generator<{ device: string; metric: string; formula: string; sinceMs: number }> {
+    if (site === this.profiles?.site) yield* this.profiles.formulas().map((each) => ({ device: '*', ...each }));
     for (const doc of this.#options.shared.state.docs(METRIC_COLLECTION)) {
       for (const { leaf, value } of doc.key.startsWith(`${site}/`) ? doc.leaves() : []) {
         const [device, metric] = [doc.key.slice(site.length + 1), leaf.slice(leaf.indexOf('.') + 1)];
@@ -174,12 +210,17 @@ export class MetricSettings {
    * reachable gateways had them by then. If anything changes, `onDue` gets that time just before any broker's clock reaches it.
    * Throws STATE_FULL, STATE_BEHIND.
    */
-  async change(changes: readonly DeviceChange[], onDue?: (sinceMs: number) => void): Promise<{ isOnTime: boolean }> {
+  change(changes: readonly DeviceChange[], onDue?: (sinceMs: number) => void): Promise<{ isOnTime: boolean }> {
+    return this.dated((sinceMs) => changes.filter((change) => this.#write(change, sinceMs)).length > 0, onDue);
+  }
+
+  /** Like `change`, for any write of settings. `write` returns whether it changed anything. */
+  async dated(write: (sinceMs: number) => boolean, onDue?: (sinceMs: number) => void): Promise<{ isOnTime: boolean }> {
     const { shared, clock, nowMs, isAlone } = this.#options;
     const kind = isAlone() ? 'alone' : 'shared';
     const sinceMs = Math.ceil(nowMs()) + LEAD_MS[kind];
     const dueMs = clock.monotonicMs() + LEAD_MS[kind];
-    if (changes.filter((change) => this.#write(change, sinceMs)).length === 0) return { isOnTime: true };
+    if (!write(sinceMs)) return { isOnTime: true };
     if (onDue) clock.setTimer(Math.max(0, dueMs - SKEW_MS[kind] - clock.monotonicMs()), () => onDue(sinceMs));
     await shared.flushed(TIMEOUT_MS.disk);
     await shared.replicated(TIMEOUT_MS.peers).catch(() => {});
@@ -191,8 +232,8 @@ export class MetricSettings {
   /** Moves a device's settings to another name, and rewrites the formulas that name it. A metric that has settings there keeps them. */
   async moveDevice(site: string, from: string, to: string): Promise<void> {
     const [source, target] = [`${site}/${from}`, `${site}/${to}`];
-    const kept = this.latest(target)?.settings;
-    const moved = [...(this.latest(source)?.settings ?? [])].filter(([metric]) => !kept?.has(metric));
+    const kept = this.own(target)?.settings;
+    const moved = [...(this.own(source)?.settings ?? [])].filter(([metric]) => !kept?.has(metric));
     const renamed = ({ formula }: MetricSetting): MetricChange =>
       formula?.includes(from) ? { formula: renameDevice(formula, from, to) } : {};
     const added = moved.map(([metric, setting]): DeviceChange => [target, metric, { ...setting, ...renamed(setting) }]);
@@ -200,7 +241,7 @@ export class MetricSettings {
       .filter((key) => key !== source && key.startsWith(`${site}/`))
       .flatMap((key) =>
         Array.from(
-          this.latest(key)?.settings ?? [],
+          this.own(key)?.settings ?? [],
           ([metric, setting]): DeviceChange => [key, metric, renamed(setting)],
         ),
       );
@@ -211,6 +252,23 @@ export class MetricSettings {
     const changes = this.#clearing(`${site}/${device}`);
     if (changes.length > 0) this.#forgetCleared();
     await this.change(changes);
+  }
+
+  /** The device's name, if a profile may give it settings. */
+  #profiled(key: string): string | undefined {
+    const { profiles } = this;
+    if (!profiles?.hasMetrics || key === this.everyKey || !key.startsWith(`${profiles.site}/`)) return undefined;
+    const device = key.slice(profiles.site.length + 1);
+    return isProbe(device) ? undefined : device;
+  }
+
+  #mayHave(key: string): boolean {
+    return this.profiles?.hasMetrics === true || (this.#keys.size > 0 && this.#keys.has(key));
+  }
+
+  /** A device that no profile matches keeps its empty period in the cache, so that selectors are not evaluated for each reading. */
+  #unlessEmpty(key: string, period: Period): Period | undefined {
+    return period.sinceMs.size > 0 || this.#keys.has(key) ? period : undefined;
   }
 
   #holds({ fromMs, untilMs, isEarly }: Period, atMs: number): boolean {
@@ -225,7 +283,7 @@ export class MetricSettings {
   }
 
   #clearing(key: string): DeviceChange[] {
-    return Array.from(this.latest(key)?.settings.keys() ?? [], (metric) => [key, metric, CLEAR_ALL]);
+    return Array.from(this.own(key)?.settings.keys() ?? [], (metric) => [key, metric, CLEAR_ALL]);
   }
 
   #forgetCleared(): void {
@@ -262,33 +320,22 @@ export class MetricSettings {
     return written.length > 0;
   }
 
-  #read(key: string, atMs: number): Period | undefined {
-    const doc = this.#options.shared.state.doc(METRIC_COLLECTION, key);
-    if (doc === undefined) return undefined;
-    const aheadMs = this.#options.nowMs() + AHEAD_MS_MAX;
-    const [settings, sinceMs] = [new Map<string, MetricSetting>(), new Map<string, number>()];
-    // A setting's version that is dated in the future was saved before the clock was set back, so it normally applies at once. If `atMs` is
-    // in the future too, both times come from the old clock, so each version applies only from its own date.
-    const isAhead = atMs > aheadMs;
-    let [fromMs, untilMs, isEarly] = [isAhead ? aheadMs : Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY, false];
-    for (const { leaf, value } of doc.leaves()) {
+  #read(key: string, atMs: number, hasProfiles = true): Period {
+    const draft = new PeriodDraft(atMs, this.#options.nowMs());
+    const device = hasProfiles ? this.#profiled(key) : undefined;
+    if (device !== undefined) this.profiles?.addSettings(device, draft);
+    const own = new Map<string, MetricSetting>();
+    for (const { leaf, value } of this.#options.shared.state.doc(METRIC_COLLECTION, key)?.leaves() ?? []) {
       const dot = leaf.indexOf('.');
       const [option, metric] = [leaf.slice(1, dot) as MetricOption, leaf.slice(dot + 1)];
-      let current: Version | undefined;
-      for (const version of METRIC_OPTIONS.includes(option) ? versionsOf(value) : []) {
-        const [ms] = version;
-        const appliesEarly = !isAhead && ms > aheadMs;
-        isEarly ||= appliesEarly;
-        if (ms <= atMs || appliesEarly) current = version;
-        else untilMs = Math.min(untilMs, ms);
-        if (ms <= atMs) fromMs = Math.max(fromMs, ms);
-      }
+      const current = (METRIC_OPTIONS.includes(option) ? versionsOf(value) : []).filter(([ms]) => draft.applies(ms)).at(-1);
       if (current === undefined) continue;
-      sinceMs.set(metric, Math.max(sinceMs.get(metric) ?? 0, current[0]));
+      draft.noteChanged(metric, current[0]);
       const valid = metricSettingSchema.shape[option].safeParse(current[1]).data;
-      if (valid !== undefined) settings.set(metric, { ...settings.get(metric), [option]: valid });
+      if (valid !== undefined) own.set(metric, { ...own.get(metric), [option]: valid });
     }
-    return { fromMs, untilMs, settings, sinceMs, isEarly };
+    for (const [metric, setting] of own) draft.cover(metric, setting);
+    return draft;
   }
 }
 

@@ -237,7 +237,7 @@ export async function assemble(options: AssemblyOptions): Promise<Assembly> {
       broker.start({ fleet, readings, shards, time: cluster.time });
       readings.start();
       const loaded = shards.start();
-      readings.feed.start((unreachableMs) => shards.settings.mayFetch(unreachableMs));
+      readings.feed.start((unreachableMs) => shards.settings.mayFetch(unreachableMs) && state.profiles.isLoaded);
       // Waits briefly for a new gateway to receive the site's settings, so that `lattice status` normally succeeds right after startup.
       if (!shards.settings.hasCopy) await waitAtMost(clock, SETTINGS_WAIT_MS, loaded);
     },

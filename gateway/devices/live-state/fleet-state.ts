@@ -9,7 +9,7 @@ import { type DeviceMeta, deviceKey, isProbe, type StateStatus, type Values } fr
 import { guessesUnits } from '../../../core/protocol/units/assumed.ts';
 import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import { type Place, SharedState, type StateValue, siteName } from '../../cluster/crdt/index.ts';
-import { FormulaBook, MetricSettings, Samples } from '../../metrics/index.ts';
+import { FormulaBook, MetricSettings, Profiles, Samples } from '../../metrics/index.ts';
 import type { DeviceEntry, LiveDevice } from '../registry/index.ts';
 import type { StateConfig } from './config.ts';
 import { SharedDevices } from './devices.ts';
@@ -73,6 +73,7 @@ export class FleetState {
   readonly shared: SharedState;
   readonly devices: SharedDevices;
   readonly settings: MetricSettings;
+  readonly profiles: Profiles;
   readonly budget: MetricBudget;
   readonly formulas: FormulaBook;
   readonly samples: Samples = new Samples({
@@ -142,7 +143,9 @@ export class FleetState {
       onFlushed: () => this.#fieldNotes.flush(),
       onRefused: (error) => this.#noteFull(error),
     });
+    this.profiles = new Profiles(options.site, shared);
     this.settings = new MetricSettings({
+      profiles: this.profiles,
       shared,
       clock: options.clock,
       nowMs: () => options.stamps.clock.wallMs(),

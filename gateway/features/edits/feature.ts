@@ -255,7 +255,7 @@ class Edits implements Running {
   }
 
   #settingsOf(device: string) {
-    return [...(this.#state.settings.latest(deviceKey(this.#site.config.site, device))?.settings ?? [])];
+    return [...(this.#state.settings.own(deviceKey(this.#site.config.site, device))?.settings ?? [])];
   }
 
   /** Starts a rename or merge. Copies the metric settings to the new name first, so that no reading misses its scale and offset. */

@@ -1,0 +1,177 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { nearNames } from '../../../core/history/index.ts';
+import {
+  PROFILES,
+  type Profile,
+  type ProfileView,
+  type TypedProfile,
+  typedProfileSchema,
+  type ValueOrigin,
+} from '../../../core/operations/profiles.ts';
+import { selects } from '../../../core/protocol/devices/selector.ts';
+import { deviceKey, isObject, type Json, mergePatch, type ShadowState } from '../../../core/protocol/index.ts';
+import { actorOf, router } from '../../api/index.ts';
+import { assertAdmin } from '../../api/router.ts';
+import { writeBack } from '../../api/write-back.ts';
+import type { Act } from '../../cluster/audit-log/index.ts';
+import { type Collection, withRevision } from '../../collections/index.ts';
+import { byPrecedence, selectorOf, settingsOf } from '../../metrics/index.ts';
+import type { Needs } from '../../wiring/index.ts';
+import { refuse } from '../metrics/site-metrics.ts';
+import { checkedProfile, PROFILES_MAX, RESERVED } from './check.ts';
+
+type Given = Needs<'beforeFormula' | 'devices' | 'fleet' | 'settings' | 'state'>;
+
+export function profileRoutes(app: FastifyInstance, site: Given, records: Collection<Profile>): void {
+  const { devices, state } = site;
+  const route = router(app);
+  const readAll = async (): Promise<Profile[]> => [...(await records.read()).records.values()].sort(byPrecedence);
+  const viewsOf = async (all: Profile[]): Promise<ProfileView[]> => {
+    const hasTerms = all.some(({ where }) => where);
+    if (hasTerms) await devices.labels.catchUp();
+    const names = all.length > 0 ? await devices.matching(undefined) : [];
+    const facts = hasTerms ? names.map(devices.factsOf) : [];
+    return all.map((profile) => {
+      const selector = selectorOf(profile);
+      const matched = names.filter((name, at) => selects(selector, name, facts[at]));
+      return { ...withRevision(profile), matches: matched.length, examples: matched.slice(0, 10) };
+    });
+  };
+  const viewOf = async (profile: Profile): Promise<ProfileView> => (await viewsOf([profile]))[0] as ProfileView;
+  const find = (all: Profile[], name: string): Profile | undefined =>
+    all.find((each) =>
+      name.includes('*') ? isDeepStrictEqual(selectorOf(each), selectorOf({ devices: [name] })) : each.name === name,
+    );
+  const unknown = (all: Profile[], name: string, advice = ''): never => {
+    const names = all.map((each) => each.name);
+    const text = name.includes('*') ? `No profile selects exactly ${name}.` : `There is no profile named ${name}.`;
+    throw new LatticeError('PROFILE_UNKNOWN', text + (nearNames(name, names) || advice));
+  };
+
+  async function save(
+    request: FastifyRequest,
+    target: { id: string; revision?: string | undefined },
+    storedUnits: boolean | undefined,
+    next: (known: Profile | undefined) => TypedProfile,
+  ): Promise<ProfileView> {
+    const typing = { user: request.identity?.username ?? '', storedUnits };
+    const before = await records.get(target.id);
+    if (next(before).where) await devices.labels.catchUp();
+    const checked = (known: Profile | undefined): Profile => checkedProfile(site, next(known), known, typing);
+    let write = (): Promise<Profile> =>
+      records.change(target, undefined, async (known, draft) => {
+        const after = checked(known);
+        assertAllowed(request, known, after);
+        if (!known && (await draft.all()).size >= PROFILES_MAX) refuse(`A site may have ${PROFILES_MAX} profiles.`);
+        draft.act = { act: PROFILES.set.audit, details: { ...(after as Act['details']), ...actorOf(request) } };
+        return after;
+      });
+    for (const [metric, { formula }] of Object.entries(checked(before).metrics ?? {})) {
+      const [guard, inner] = [site.beforeFormula(), write];
+      if (guard && formula && formula !== before?.metrics?.[metric]?.formula)
+        write = () => guard('*', metric, formula, inner);
+    }
+    return viewOf(await write());
+  }
+
+  route(PROFILES.list, async () => viewsOf(await readAll()));
+  route(PROFILES.get, async ({ params: { name } }) => {
+    const all = await readAll();
+    return viewOf(find(all, name) ?? unknown(all, name));
+  });
+  route(
+    PROFILES.set,
+    ({ body: { storedUnits, ...profile }, query }, request) =>
+      save(request, { id: profile.name, ...query }, storedUnits, () => profile),
+    writeBack({
+      view: PROFILES.set.response,
+      async stored({ name }) {
+        const known = await records.get(String(name));
+        return known && viewOf(known);
+      },
+    }),
+  );
+  route(PROFILES.edit, async ({ params: { name }, body: { storedUnits, ...patch }, query }, request) => {
+    const all = await readAll();
+    const isPattern = name.includes('*');
+    const id = find(all, name)?.name ?? (isPattern ? nameFor(name, all) : name);
+    const isRemoval = Object.values(patch.metrics ?? {}).some((each) => !each || Object.values(each).every((v) => v === null));
+    const mayAdd = isPattern ? !isRemoval : (patch.devices ?? patch.where);
+    return save(request, { id, ...query }, storedUnits, (known) => {
+      if (!known && !mayAdd) unknown(all, name, isPattern ? '' : ' To add it, say which devices it is for.');
+      const first = structuredClone(known) ?? { name: id, ...(isPattern && { devices: [name] }) };
+      // `kind` and `counter` both say whether the metric is a counter, so one replaces the other.
+      for (const [metric, change] of Object.entries(patch.metrics ?? {})) {
+        const setting = (first as Profile).metrics?.[metric];
+        if (change === null && !setting) refuse(`The profile ${id} has nothing for ${metric}.`);
+        if (setting && (change?.kind ?? change?.counter ?? undefined) !== undefined)
+          for (const key of ['kind', 'counter'] as const) delete setting[key];
+      }
+      return typedProfileSchema.parse(mergePatch(first as ShadowState, patch as ShadowState));
+    });
+  });
+  route(PROFILES.remove, async ({ params: { name }, query }, request) => {
+    const all = await readAll();
+    const id = find(all, name)?.name ?? name;
+    const act = { act: PROFILES.remove.audit, details: { name: id, ...actorOf(request) } };
+    await records.change({ id, ...query }, act, (known, draft) => {
+      if (draft.modRevision === 0) unknown(all, name);
+      assertAllowed(request, known);
+      return undefined;
+    });
+  });
+  route(PROFILES.origins, async ({ params, sees = () => true }) => {
+    const device = devices.inPath(params);
+    if (!sees(device)) return { profiles: [], values: [] };
+    if (!state.profiles.isLoaded) await devices.labels.catchUp();
+    const profiles = state.profiles.of(device);
+    const values = originsOf(site, device, profiles).filter(({ kind, name }) => kind !== 'metric' || sees(device, name));
+    return { profiles: profiles.map(({ name }) => name), values };
+  });
+}
+
+/** Changing a Pi's sensors or program needs an administrator, also through a profile. */
+function assertAllowed(request: FastifyRequest, ...versions: (Profile | undefined)[]): void {
+  const forPis = (of?: Profile) => {
+    const { name, metrics, shadow, ...rest } = of ?? {};
+    return of && (of.sensors || 'program' in of) ? rest : undefined;
+  };
+  if (!isDeepStrictEqual(forPis(versions[0]), forPis(versions[1]))) assertAdmin(request);
+}
+
+/** A free name for the profile of a pattern, such as `hive` for `hive-*`. */
+function nameFor(pattern: string, all: Profile[]): string {
+  const stem = pattern.match(/[A-Za-z0-9]+/g)?.join('-').slice(0, 58) ?? 'all';
+  for (let count = 1; ; count++) {
+    const name = count === 1 ? stem : `${stem}-${count}`;
+    if (!all.some((each) => each.name === name)) return name;
+  }
+}
+
+/** Each value that a device has, from the first of its own settings and its profiles that sets it. */
+function originsOf({ config, devices, fleet, state }: Given, device: string, profiles: Profile[]): ValueOrigin[] {
+  const key = deviceKey(config.site, device);
+  const inForce = state.settings.latest(key)?.settings;
+  const found = new Map<string, ValueOrigin>();
+  const own = { shadow: fleet.shadows.own(config.site, devices.ownName(device)) } as Partial<Profile>;
+  for (const source of [own, ...profiles]) {
+    const { name: profile, shadow = {}, sensors = [] } = source;
+    const add = (kind: ValueOrigin['kind'], name: string, option: string | undefined, value: Json): void => {
+      const id = JSON.stringify([kind, name, option]);
+      if (profile && found.has(id)) found.get(id)?.overrides.push(profile);
+      else found.set(id, { kind, name, option, value, profile, overrides: [] });
+    };
+    const addShadow = (name: string, value: Json, path?: string): void => {
+      if (!isObject(value) || Object.keys(value).length === 0) add('shadow', name, path, value);
+      else for (const [step, inner] of Object.entries(value)) addShadow(name, inner, path ? `${path}.${step}` : step);
+    };
+    for (const [metric, setting] of profile ? settingsOf(source) : (state.settings.own(key)?.settings ?? []))
+      for (const [option, value] of Object.entries(setting))
+        if (Object.hasOwn(inForce?.get(metric) ?? {}, option)) add('metric', metric, option, value as Json);
+    for (const [name, value] of Object.entries(shadow)) if (!RESERVED.includes(name)) addShadow(name, value);
+    for (const sensor of sensors) add('sensor', sensor, undefined, true);
+  }
+  return [...found].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, each]) => each);
+}
