@@ -44,6 +44,7 @@ import { addModbusCommands } from './commands/modbus/command.ts';
 import { addNodeCommands, addTokenCommands } from './commands/node/command.ts';
 import { addNoteCommands } from './commands/note/command.ts';
 import { addPriceCommands } from './commands/price/command.ts';
+import { addProfileCommands } from './commands/profile/command.ts';
 import { addPubCommand } from './commands/pub/command.ts';
 import { addQueryCommand } from './commands/query/command.ts';
 import { addRolloutCommands } from './commands/rollout/command.ts';
@@ -96,6 +97,7 @@ export function createProgram(entry: string): Command {
   addDeviceCommands(program);
   addInputCommands(program);
   addMetricCommands(program);
+  addProfileCommands(program);
   addAlertCommands(program);
   addAutomationCommands(program);
   addSubCommand(program);

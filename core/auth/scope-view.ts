@@ -38,6 +38,7 @@ function buildView(record: AccountRecord, scope: Scope): ScopeView | undefined {
   const names = new Map(facts.renamed);
   const sites = new Set(facts.sites);
   const hidden = new Map<string, string[]>();
+  const ofProfiles = [...new Set(facts.formulas.flatMap(([device, metric]) => (device === '*' ? metric : [])))];
   for (const [device, metric] of facts.formulas)
     if (sees(device) && !sees(device, metric)) hidden.set(device, [...(hidden.get(device) ?? []), metric]);
   return {
@@ -45,7 +46,10 @@ function buildView(record: AccountRecord, scope: Scope): ScopeView | undefined {
     hasSites: scope.sites !== undefined,
     seesSite: (site, ownSite) => sites.has(site) && seesSite(scope, site, ownSite),
     nameOf: (own) => names.get(own) ?? own,
-    hiddenMetrics: (device) => hidden.get(device) ?? [],
+    hiddenMetrics: (device) => [
+      ...(hidden.get(device) ?? []),
+      ...ofProfiles.filter((metric) => sees(device) && !sees(device, metric)),
+    ],
     located: facts.locations.flatMap(([device]) => (sees(device) ? device : [])),
   };
 }

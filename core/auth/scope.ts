@@ -40,7 +40,9 @@ export const scopeFactsSchema = z.object({
   locations: z.array(pair).describe('Device and location.'),
   formulas: z
     .array(z.tuple([z.string(), z.string(), z.array(pair)]))
-    .describe('Device, metric, and the devices and metrics that a present or past formula for it reads.'),
+    .describe(
+      "Device, metric, and the devices and metrics that a present or past formula for it reads. In a profile's, the device is `*`.",
+    ),
   renamed: z.array(pair).describe("The name in a device's topics, and its present name."),
   sites: z.array(z.string()).optional().describe("A hub's sites. Any other site tag belongs to its own devices."),
 });
@@ -72,7 +74,11 @@ export function visibility(scope: Scope | undefined, facts: ScopeFacts | undefin
     // A stored field with one of these suffixes holds values of the same metric.
     const reached = new Set([`${device}/${metric.replace(/(~raw|_text)$/, '').normalize()}`]);
     for (const key of reached) {
-      for (const input of inputs.get(key) ?? []) {
+      const slash = key.indexOf('/');
+      const shared = inputs
+        .get(`*${key.slice(slash)}`)
+        ?.map(([of, read]) => [of === '*' ? key.slice(0, slash) : of, read] as const);
+      for (const input of [...(inputs.get(key) ?? []), ...(shared ?? [])]) {
         if (!covers(input[0])) return false;
         reached.add(input.join('/').normalize());
       }

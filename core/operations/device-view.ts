@@ -138,12 +138,26 @@ const devicePageSchema = z
   .meta({ id: 'DevicePage' });
 export type DevicePage = z.output<typeof devicePageSchema>;
 
+const originSchema = z
+  .object({
+    kind: z.enum(['metric', 'shadow', 'sensor', 'program']),
+    name: z.string(),
+    option: z.string().optional().describe("A metric's option, such as `offset`, or the path inside a shadow setting."),
+    value: z.json(),
+    profile: z.string().optional().describe("The profile that it comes from. Absent if it is the device's own."),
+    overrides: z.array(z.string()).describe('The other matching profiles that set it.'),
+  })
+  .meta({ id: 'ValueOrigin' });
+export type ValueOrigin = z.output<typeof originSchema>;
+
 const deviceDetailsSchema = z.object({
   device: deviceSchema,
   isUnwatched: z.boolean().describe('It has values that no alert sees: imported, or written directly to the store.'),
   assumedUnits: z
     .array(z.object({ metric: z.string(), unit: z.string().optional() }))
     .describe('The metrics whose unit is guessed from the name, or unknown.'),
+  profiles: z.array(z.string()).optional().describe('The profiles that it matches, with the one that wins first.'),
+  origins: z.array(originSchema).optional().describe('With `profiles`: where each of its settings comes from.'),
   unread: z.array(unreadTopicSchema).describe('Topics of its account that nothing reads.'),
   oversized: z.array(rejectionSchema).describe('Its messages that were refused as too large.'),
   lacks,

@@ -94,7 +94,12 @@ export const METRIC_SETTINGS = {
   list: operation('GET /device-metrics', "List the metrics of one or all of the site's devices, with their settings.", {
     scope: 'filter',
     console: true,
-    query: z.object({ device: meshName.optional() }),
+    query: z.object({
+      device: meshName
+        .or(z.string().regex(/^[\w.*-]{1,64}$/))
+        .optional()
+        .describe('A name or a pattern.'),
+    }),
     response: z.array(metricViewSchema),
   }),
   unknownUnits: operation(

@@ -1,9 +1,10 @@
 import { z } from 'zod';
 import { operation } from '../clients/gateway-client/index.ts';
-import { metricSettingSchema, requestSchema, whereSchema } from '../protocol/index.ts';
+import { metricSettingSchema, whereSchema } from '../protocol/index.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';
-import { ofDevice } from './devices.ts';
+import { stateSchema } from '../protocol/shadow/document.ts';
 import { storedUnits, typedLimit } from './limits.ts';
+import { programSchema } from './updates.ts';
 
 const name = z
   .string()
@@ -23,14 +24,14 @@ const fields = {
     .optional()
     .describe('Where profiles overlap, the highest priority wins, and then the name that sorts first. Default: 0.'),
   metrics: z.record(metric, setting).optional().describe('Settings and formulas, by metric.'),
-  shadow: requestSchema.shape.state.shape.desired.unwrap().unwrap().optional().describe('Desired shadow settings.'),
+  shadow: stateSchema.optional().describe('Desired shadow settings.'),
   sensors: z.array(z.string().max(32)).max(32).optional().describe("A Pi's sensors, such as `bme280@0x77`."),
+  program: programSchema.optional(),
 };
 
 /** What a kind of device should have. Its limits are in the stored units. */
 export const profileSchema = z.object({ name, ...fields });
 export type Profile = z.output<typeof profileSchema>;
-export type ProfileSetting = z.output<typeof setting>;
 
 /** A profile as users write it, whose limits may have units. */
 export const typedProfileSchema = z.strictObject({
@@ -50,18 +51,6 @@ const profileViewSchema = recordSchema('Profile', profileSchema.shape, {
   examples: z.array(z.string()).describe('The first ten of them.'),
 });
 export type ProfileView = z.output<typeof profileViewSchema>;
-
-const originSchema = z
-  .object({
-    kind: z.enum(['metric', 'shadow', 'sensor', 'program']),
-    name: z.string(),
-    option: z.string().optional().describe("A metric's option, such as `offset`, or the path inside a shadow setting."),
-    value: z.json(),
-    profile: z.string().optional().describe("The profile that it comes from. Absent if it is the device's own."),
-    overrides: z.array(z.string()).describe('The other matching profiles that set it.'),
-  })
-  .meta({ id: 'ValueOrigin' });
-export type ValueOrigin = z.output<typeof originSchema>;
 
 const named = z.object({ name: pattern.describe('A name, or a pattern for the profile that selects exactly that.') });
 const change = { isSelfAudited: true, query: revisionQuery } as const;
@@ -97,13 +86,4 @@ export const PROFILES = {
     audit: 'profile.remove',
     params: named,
   }),
-  origins: operation(
-    'GET /devices/:site/:device/profiles',
-    "List a device's profiles, and where each of its settings comes from.",
-    {
-      ...ofDevice,
-      scope: 'filter',
-      response: z.object({ profiles: z.array(z.string()), values: z.array(originSchema) }),
-    },
-  ),
 };

@@ -97,6 +97,13 @@ export class EditLog {
     return log;
   }
 
+  /** Calls back when an edit is added or forgotten. The listener must not read the log at once. */
+  onEdit(listener: () => void): void {
+    this.#shared?.state.onChange(({ collection, key, leaf }) => {
+      if (collection === COLLECTION && key === this.#site && leaf.startsWith(EDIT)) listener();
+    });
+  }
+
   /** The log is empty until this call. */
   open(shared: SharedState): void {
     this.#shared = shared;

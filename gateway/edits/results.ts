@@ -25,8 +25,16 @@ export const RESULT_DELETIONS_MAX = 200;
 const selects = (deletion: Planned, { device, metric }: Name): boolean =>
   deletion.devices.some((pattern) => matchesPattern(pattern, device)) && selectsField(deletion, metric);
 
-export function usesOf({ settings, formulas, samples }: FormulaState, site: string): Use[] {
-  const results = new Map([...settings.formulaVersions(site)].map((each) => [`${each.device} ${each.metric}`, each]));
+export function usesOf(
+  { settings, formulas, samples }: FormulaState,
+  site: string,
+  devices = (): string[] => [],
+): Use[] {
+  const named = new Map([...settings.formulaVersions(site)].map((each) => [`${each.device} ${each.metric}`, each]));
+  const all = [...named.values()].flatMap((each) =>
+    each.device === '*' ? devices().map((device) => ({ ...each, device })) : each,
+  );
+  const results = new Map(all.map((each) => [`${each.device} ${each.metric}`, each]));
   return [...results.values()].flatMap(({ device, metric }) => {
     const key = `${site}/${device}`;
     const present = formulas.get({ key, metric });

@@ -1,8 +1,8 @@
 import type { Value } from '../../core/protocol/expression/index.ts';
 import { isRescaled, rawFieldOf } from '../../core/protocol/index.ts';
 import { Column, FLAGS, liveValue, NONE, type ReadingBatch, Reshape, Shape, type Stage } from '../series/index.ts';
-import type { Period } from './period.ts';
 import { corrected, type Formula, type FormulaBook, resultOf } from './formulas.ts';
+import type { Period } from './period.ts';
 import { type Input, inputOf, type Moment, type Samples } from './samples.ts';
 import type { MetricSettings } from './settings.ts';
 

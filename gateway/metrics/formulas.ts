@@ -1,7 +1,7 @@
 import { type Expression, evaluate, parseExpression, type Value } from '../../core/protocol/expression/index.ts';
 import { isRescaled, type MetricSetting } from '../../core/protocol/index.ts';
-import type { Period } from './period.ts';
 import { calibrated } from './calibration.ts';
+import type { Period } from './period.ts';
 import { type Input, inputOf } from './samples.ts';
 import { inputsOf, type MetricSettings } from './settings.ts';
 
@@ -98,13 +98,17 @@ export class FormulaBook {
   }
 
   /** The inputs through which a formula depends on its own result, if it does. `own` replaces its device's newest formulas. */
-  cycleOf({ output, inputs }: Formula, own = this.of(output.key, this.#settings.latest(output.key))): Input[] | undefined {
-    const seen = new Set<Formula>();
+  cycleOf(
+    { output, inputs }: Formula,
+    own = this.of(output.key, this.#settings.latest(output.key)),
+  ): Input[] | undefined {
+    const seen = new Set<string>();
     const search = (from: readonly Input[]): Input[] | undefined => {
       for (const input of from) {
         if (input.key === output.key && input.metric === output.metric) return [input];
         const next = input.key === output.key ? own?.get(input.metric) : this.get(input);
-        const path = next && !seen.has(next) && seen.add(next) ? search(next.inputs) : undefined;
+        const id = `${input.key} ${input.metric}`;
+        const path = next && !seen.has(id) && seen.add(id) ? search(next.inputs) : undefined;
         if (path !== undefined) return [input, ...path];
       }
       return undefined;

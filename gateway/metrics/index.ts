@@ -2,7 +2,6 @@ export { Calibration, forEachOutOfRange } from './calibration.ts';
 export { FormulaStage, type FormulaState } from './formula-stage.ts';
 export { FormulaTasks } from './formula-tasks.ts';
 export { compileFormula, corrected, type Formula, FormulaBook, resultOf } from './formulas.ts';
-export { covered } from './period.ts';
 export { byPrecedence, Profiles, selectorOf, settingsOf } from './profiles.ts';
 export { type Input, Samples } from './samples.ts';
 export { CLEAR_ALL, type DeviceChange, inputsOf, MetricSettings } from './settings.ts';

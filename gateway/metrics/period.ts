@@ -26,7 +26,7 @@ export class PeriodDraft implements Period {
 
   constructor(atMs: number, nowMs: number) {
     [this.atMs, this.#aheadMs] = [atMs, nowMs + AHEAD_MS_MAX];
-    this.fromMs = atMs > this.#aheadMs && Number.isFinite(atMs) ? this.#aheadMs : Number.NEGATIVE_INFINITY;
+    this.fromMs = atMs > this.#aheadMs ? this.#aheadMs : Number.NEGATIVE_INFINITY;
   }
 
   /**
@@ -53,7 +53,7 @@ export class PeriodDraft implements Period {
 }
 
 /** Merges option by option, except for the options that say the same thing in different ways. */
-export function covered(lower: MetricSetting, upper: MetricSetting): MetricSetting {
+function covered(lower: MetricSetting, upper: MetricSetting): MetricSetting {
   const kept = { ...lower };
   if ((upper.kind ?? upper.counter) !== undefined) for (const key of ['kind', 'counter'] as const) delete kept[key];
   if (upper.sentIn !== undefined && lower.sentIn !== undefined)

@@ -25,6 +25,10 @@ const PLACEMENTS_MAX = 8;
 type Placement = Pick<DeviceFacts, 'location' | 'attributes'>;
 type PlacementChange = [atMs: number, before: Placement, after: Placement];
 
+/** `isStored`: the versions or a device's past have changed, rather than only what selectors read of the present. */
+type Listener = (device: string | undefined, isStored: boolean) => unknown;
+type Rename = { from: string; to: string; atMs: number };
+
 interface Version {
   number: number;
   sinceMs: number;
@@ -37,14 +41,21 @@ interface Version {
 /** What the gateway knows of the site's devices, which go by their present names. */
 export interface ProfileSubjects {
   factsOf(device: string): DeviceFacts;
-  /** The name that a device had at an earlier time. */
-  nameAt(device: string, atMs: number): string;
+  /** The renames that led to a device's name, oldest first. */
+  renamesTo(device: string): Rename[];
+  /** The last rename, after a time, of the device that had a name then. */
+  renameOf(name: string, sinceMs: number): Rename | undefined;
   ownName(device: string): string;
+  nameOf(ownName: string): string;
   /** Whether the locations and attributes are known. The first call loads them. */
   hasLabels(): boolean;
 }
 
-export const selectorOf = ({ devices = [], exclude = [], where }: Omit<Profile, 'name'>): Selector => ({
+export const selectorOf = ({
+  devices = [],
+  exclude = [],
+  where,
+}: Pick<Profile, 'devices' | 'exclude' | 'where'>): Selector => ({
   devices: devices.length > 0 ? devices : ['*'],
   exclude,
   locations: [],
@@ -65,44 +76,46 @@ export const settingsOf = ({ metrics = {} }: Pick<Profile, 'metrics'>): Version[
 export class Profiles {
   readonly site: string;
   readonly #shared: Pick<SharedState, 'state' | 'write'>;
-  readonly #listeners: ((device?: string) => void)[] = [];
+  readonly #listeners: Listener[] = [];
   #subjects: ProfileSubjects | undefined;
   #cache: ReturnType<typeof readProfiles> | undefined;
 
   constructor(site: string, shared: Pick<SharedState, 'state' | 'write'>) {
     [this.site, this.#shared] = [site, shared];
     shared.state.onChange(({ collection, key }) => {
+      if ((collection !== PROFILES && collection !== PLACEMENTS) || !key.startsWith(`${site}/`)) return;
       if (collection === PROFILES) this.#cache = undefined;
-      if (collection === PROFILES || (collection === PLACEMENTS && key.startsWith(`${site}/`)))
-        this.#emit(collection === PROFILES ? undefined : this.#nameOf(key.slice(site.length + 1)));
+      this.#emit(collection === PROFILES ? undefined : this.#subjects?.nameOf(key.slice(site.length + 1)), true);
     });
   }
-
-  #nameOf = (ownName: string): string => ownName;
 
   get #read() {
     this.#cache ??= readProfiles(this.site, this.#shared.state);
     return this.#cache;
   }
 
-  connect(subjects: ProfileSubjects & { nameOf(ownName: string): string }): void {
-    [this.#subjects, this.#nameOf] = [subjects, subjects.nameOf];
+  connect(subjects: ProfileSubjects): void {
+    this.#subjects = subjects;
     this.noteChanged();
   }
 
   /** Calls back without a device if any may be affected. The listener must not read the profiles at once. */
-  onChange(listener: (device?: string) => void): void {
+  onChange(listener: Listener): void {
     this.#listeners.push(listener);
   }
 
   /** Call it when something that selectors read has changed, for one device or for any. */
   noteChanged(device?: string): void {
-    if (this.#read.histories.size > 0) this.#emit(device);
+    if (device === undefined ? this.#read.histories.size > 0 : this.#read.hasTerms) this.#emit(device, false);
+  }
+
+  get readsLabels(): boolean {
+    return this.#read.labelKeys.length > 0;
   }
 
   /** False while a selector needs locations or attributes that this gateway has not loaded. */
   get isLoaded(): boolean {
-    return this.#read.labelKeys.length === 0 || this.#subjects?.hasLabels() === true;
+    return !this.readsLabels || this.#subjects?.hasLabels() === true;
   }
 
   /** The newest profiles, including a change that is about to apply. The one that wins comes first. */
@@ -133,9 +146,13 @@ export class Profiles {
   }
 
   /** Adds the metric settings that a device had from its profiles at the draft's time. */
-  addSettings(device: string, draft: PeriodDraft): void {
+  addSettings(name: string, draft: PeriodDraft): void {
     const subjects = this.#subjects;
     if (subjects === undefined) return;
+    // A reading that arrived before its device's rename is looked up under the former name.
+    const device = subjects.renameOf(name, draft.atMs - 1)?.to ?? name;
+    for (const rename of [...subjects.renamesTo(device), subjects.renameOf(name, -1)])
+      if (rename) draft.applies(rename.atMs + 1);
     const changes = this.#placementsOf(device);
     const passed = changes.filter(([ms]) => draft.applies(ms));
     const past = changes.find((each) => !passed.includes(each))?.[1];
@@ -164,7 +181,11 @@ export class Profiles {
   changesMs(device: string, metric: string): number[] {
     const naming = this.#read.withMetrics.filter((all) => all.some(({ profile }) => profile?.metrics?.[metric]));
     if (naming.length === 0) return [];
-    return [...naming.flat().map(({ sinceMs }) => sinceMs), ...this.#placementsOf(device).map(([ms]) => ms)];
+    return [
+      ...naming.flat().map(({ sinceMs }) => sinceMs),
+      ...this.#placementsOf(device).map(([ms]) => ms),
+      ...(this.#subjects?.renamesTo(device) ?? []).map(({ atMs }) => atMs + 1),
+    ];
   }
 
   /** The present and past formulas. */
@@ -202,7 +223,10 @@ export class Profiles {
     const last = versions.at(-1);
     if (isDeepStrictEqual(last?.profile, profile)) return false;
     const put = (number: number, value?: [number, Profile | null]): void =>
-      this.#shared.write({ collection: PROFILES, key: `${this.site}/${name}`, leaf: `=${number}` }, value as StateValue);
+      this.#shared.write(
+        { collection: PROFILES, key: `${this.site}/${name}`, leaf: `=${number}` },
+        value as StateValue,
+      );
     const forReadings = (of?: Profile) => of?.metrics && [selectorOf(of), of.priority, of.metrics];
     // A change that affects no reading, such as a new program, must not push calibrations out of the history.
     if (last?.profile && profile && isDeepStrictEqual(forReadings(last.profile), forReadings(profile))) {
@@ -220,13 +244,14 @@ export class Profiles {
     return (last?.profile?.metrics ?? profile?.metrics) !== undefined;
   }
 
-  #emit(device?: string): void {
-    for (const listener of this.#listeners) listener(device);
+  #emit(device: string | undefined, isStored: boolean): void {
+    for (const listener of this.#listeners) listener(device, isStored);
   }
 
   /** A renamed device keeps its profiles. The versions from before the rename know it by its former name. */
   #matches({ profile, selector, sinceMs }: Version, device: string, facts?: DeviceFacts, atMs?: number): boolean {
-    const nameAt = (ms = Number.POSITIVE_INFINITY): string => this.#subjects?.nameAt(device, ms) ?? device;
+    const renames = this.#subjects?.renamesTo(device);
+    const nameAt = (ms = Number.POSITIVE_INFINITY): string => renames?.find((each) => each.atMs >= ms)?.from ?? device;
     const [name, former] = [nameAt(atMs), nameAt(sinceMs)];
     return !!profile && (selects(selector, name, facts) || (former !== name && selects(selector, former, facts)));
   }
@@ -236,7 +261,7 @@ export class Profiles {
   }
 
   #placementsOf(device: string): PlacementChange[] {
-    const value = this.#read.labelKeys.length > 0 && this.#shared.state.leaf(this.#placeOf(device))?.value;
+    const value = this.readsLabels && this.#shared.state.leaf(this.#placeOf(device))?.value;
     return Array.isArray(value) ? (value as PlacementChange[]) : [];
   }
 }
@@ -246,7 +271,11 @@ function readProfiles(site: string, state: SharedState['state']) {
   for (const doc of state.docs(PROFILES)) {
     const versions = [...(doc.key.startsWith(`${site}/`) ? doc.leaves() : [])].flatMap(({ leaf, value }): Version[] => {
       if (!Array.isArray(value)) return [];
-      const [number, sinceMs, profile] = [Number(leaf.slice(1)), Number(value[0]), profileSchema.safeParse(value[1]).data];
+      const [number, sinceMs, profile] = [
+        Number(leaf.slice(1)),
+        Number(value[0]),
+        profileSchema.safeParse(value[1]).data,
+      ];
       return [{ number, sinceMs, profile, selector: selectorOf(profile ?? {}), settings: settingsOf(profile ?? {}) }];
     });
     versions.sort((one, other) => one.number - other.number);
@@ -259,6 +288,7 @@ function readProfiles(site: string, state: SharedState['state']) {
     histories,
     latest: latest.sort((one, other) => byPrecedence(one.profile as Profile, other.profile as Profile)),
     withMetrics: [...histories.values()].filter((all) => all.some(({ settings }) => settings.length > 0)),
+    hasTerms: keys.size > 0,
     labelKeys: [...keys.difference(new Set(['name', 'model', 'firmware']))],
     shadowSettings: new Set(every.flatMap(({ profile }) => Object.keys(profile?.shadow ?? {}))),
   };

@@ -74,7 +74,11 @@ export class MetricSettings {
       if (key !== this.everyKey) this.#keys.add(key);
       changed(key);
     });
-    this.profiles?.onChange((device = '*') => changed(`${this.profiles?.site}/${device}`));
+    this.profiles?.onChange((device = '*', isStored) => {
+      const key = `${this.profiles?.site}/${device}`;
+      // A fleet that describes itself for the first time must not make every listener start over for each device.
+      if (isStored || device === '*' || this.#periods.has(key)) changed(key);
+    });
   }
 
   /** Calls back for local and replicated changes, possibly before they apply. The listener must not read the settings at once. */
@@ -125,7 +129,9 @@ export class MetricSettings {
     // The empty list ends a cycle of formulas.
     seen.set(`${key} ${metric}`, []);
     const options = ['scale', 'offset', 'formula'] as const;
-    const ownMs = options.flatMap((each) => versionsOf(state.leaf(placeOf(key, metric, each))?.value).map(([ms]) => ms));
+    const ownMs = options.flatMap((each) =>
+      versionsOf(state.leaf(placeOf(key, metric, each))?.value).map(([ms]) => ms),
+    );
     const device = this.#profiled(key);
     const own: Calibration[] = [...ownMs, ...((device && this.profiles?.changesMs(device, metric)) || [])]
       .sort((one, other) => one - other)
@@ -240,10 +246,7 @@ export class MetricSettings {
     const readers = [...this.keys()]
       .filter((key) => key !== source && key.startsWith(`${site}/`))
       .flatMap((key) =>
-        Array.from(
-          this.own(key)?.settings ?? [],
-          ([metric, setting]): DeviceChange => [key, metric, renamed(setting)],
-        ),
+        Array.from(this.own(key)?.settings ?? [], ([metric, setting]): DeviceChange => [key, metric, renamed(setting)]),
       );
     if (from !== to) await this.change([...added, ...readers, ...this.#clearing(source)]);
   }
@@ -328,7 +331,9 @@ export class MetricSettings {
     for (const { leaf, value } of this.#options.shared.state.doc(METRIC_COLLECTION, key)?.leaves() ?? []) {
       const dot = leaf.indexOf('.');
       const [option, metric] = [leaf.slice(1, dot) as MetricOption, leaf.slice(dot + 1)];
-      const current = (METRIC_OPTIONS.includes(option) ? versionsOf(value) : []).filter(([ms]) => draft.applies(ms)).at(-1);
+      const current = (METRIC_OPTIONS.includes(option) ? versionsOf(value) : [])
+        .filter(([ms]) => draft.applies(ms))
+        .at(-1);
       if (current === undefined) continue;
       draft.noteChanged(metric, current[0]);
       const valid = metricSettingSchema.shape[option].safeParse(current[1]).data;

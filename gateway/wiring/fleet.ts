@@ -90,6 +90,13 @@ export class FleetParts {
     [this.#options, this.#siteLink, this.state, this.gatherer] = [options, siteLink, state, gatherer];
     [this.edits, this.names, this.filter] = [notes.edits, notes.names, notes.filter];
     this.#shadows = new ShadowService({
+      profiles: {
+        isLoaded: () => state.profiles.isLoaded,
+        settings: () => state.profiles.shadowSettings,
+        of: (own) => state.profiles.shadowOf(this.names.nameOf(own) ?? own),
+        devices: () => state.devices.lastSeen(options.config.site).map(([device]) => this.names.ownName(device)),
+        onChange: (listener) => state.profiles.onChange((device) => listener(device && this.names.ownName(device))),
+      },
       site: config.site,
       shared: state.shared,
       agreement: cluster.agreement,

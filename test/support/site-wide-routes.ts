@@ -25,6 +25,8 @@ export const SITE_WIDE = {
     'GET /v1/fleet/desired/:site/:device',
     'GET /v1/fleet/status',
     'GET /unknown-units',
+    'GET /profiles',
+    'GET /profiles/:name',
     'GET /dead-letters',
     'GET /gaps',
     'GET /v1/store/count',

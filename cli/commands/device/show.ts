@@ -7,6 +7,7 @@ import { silenceText } from '../../../core/protocol/liveness/words.ts';
 import { readView } from '../../clients/device-view.ts';
 import { settingText } from '../../views/metric-setting.ts';
 import { pollingLines } from '../../views/polling.ts';
+import { originTable } from '../../views/profile.ts';
 import { unreadTable } from '../../views/unread-topics.ts';
 import { valueRows } from '../../views/value-rows.ts';
 import { expiryText, HEADINGS, jsonOf, type ListOptions, printLacks, rowOf } from './list.ts';
@@ -20,7 +21,7 @@ export async function deviceShow(name: string, options: ListOptions): Promise<nu
     if (codeOf(error) === 'ACCOUNT_NOT_FOUND') await suggestNames(name, options);
     throw error;
   });
-  const { device, unread, oversized } = details;
+  const { device, unread, oversized, profiles, origins } = details;
   printLacks(details.lacks);
   const nowMs = systemClock.wallMs();
   const sections = [
@@ -31,11 +32,17 @@ export async function deviceShow(name: string, options: ListOptions): Promise<nu
     device.silence && silenceText(device.silence),
     device.poll && pollingLines(device.poll, nowMs).join('\n'),
     ...detailsOf(device).map(([headings, rows]) => rows.length > 0 && table(headings, rows)),
+    profiles && originTable(details),
     details.assumedUnits.length > 0 && assumedUnitsNote(details),
     unread.length > 0 && unreadTable({ unread, omitted: 0 }),
     ...oversized.map(({ atMs, reason }) => oneLine(`${ago(atMs, nowMs)}: ${reason}`, 600)),
   ];
-  const json = { ...jsonOf(device), ...(unread.length > 0 && { unread }), ...(oversized.length > 0 && { oversized }) };
+  const json = {
+    ...jsonOf(device),
+    ...(profiles && { profiles, origins }),
+    ...(unread.length > 0 && { unread }),
+    ...(oversized.length > 0 && { oversized }),
+  };
   return printResult(options.json, json, sections.filter(Boolean).join('\n\n'));
 }
 

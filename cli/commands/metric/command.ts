@@ -11,6 +11,9 @@ function number(text: string): number {
   throw new InvalidArgumentError('It must be a number, such as -0.7, without a unit.');
 }
 
+const PROFILE_HELP =
+  'With a pattern, or profile:NAME, the change goes into a profile, and so also covers devices that come later.';
+
 export function addMetricCommands(program: Command): void {
   const metric = program
     .command('metric')
@@ -44,6 +47,7 @@ export function addMetricCommands(program: Command): void {
 The value is raw × scale + offset, in the metric's stored unit; the range applies to the result. An offset or a limit may have a
 unit, as in --max 41F. Options that you do not name are kept.
 The change applies to readings that arrive after it, and their raw values are stored as METRIC~raw.
+${PROFILE_HELP}
 
 ${KINDS_HELP}
   event        something that happens, such as a button press; each occurrence notifies, and it has no present value
@@ -52,6 +56,7 @@ A kind applies to the stored readings too, including imported ones.
 Examples:
   $ lattice metric set cellar temperature --offset -0.7
   $ lattice metric set cellar temperature --min -50 --max 80
+  $ lattice metric set 'hive-*' weight --scale 0.001 --unit kg
   $ lattice metric set node current --sent-in mA
   $ lattice metric set grid energy --kind net
   $ lattice metric set doorbell button --kind event
@@ -82,10 +87,12 @@ Operators: + - * / % ^, < <= > >= == !=, and, or, not, CONDITION ? A : B
 Functions: dew_point(°C, %), vpd(°C, %), absolute_humidity(°C, %), sea_level_pressure(hPa, metres, °C),
            abs, min, max, avg, round, floor, ceil, sqrt, pow, exp, ln, log10, clamp
 A missing or stale input gives no value. A new device name creates a virtual device, which reports whenever its inputs do.
+${PROFILE_HELP}
 
 Examples:
   $ lattice metric add greenhouse dew_point --formula 'dew_point(temperature, humidity)'
   $ lattice metric add greenhouse gain --formula 'temperature - temperature@outside' --unit K
+  $ lattice metric add 'hive-*' honey --formula 'weight - 21.5'
   $ lattice metric add house power --formula 'power@plug-1 + power@plug-2'`)
     .run(async (options, device, name) => (await load()).addMetric(device, name, options));
   meshOptions(metric.command('remove <device> <name>'))

@@ -14,6 +14,7 @@ import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { settingText } from '../../views/metric-setting.ts';
+import { matchesText } from '../../views/profile.ts';
 import { shortened } from '../../views/value-rows.ts';
 import { SETTABLE } from './settable.ts';
 
@@ -26,7 +27,7 @@ const HEADINGS = ['DEVICE', 'METRIC', 'VALUE', 'RAW', 'OUT OF RANGE', 'SINCE', '
 
 export async function listMetrics(device: string | undefined, options: Options): Promise<number> {
   const views = await callSite(options, METRIC_SETTINGS.list, {
-    query: device === undefined ? {} : { device: deviceId(device) },
+    query: device === undefined ? {} : { device: device.includes('*') ? device : deviceId(device) },
   });
   const text =
     views.length === 0 ? 'No metrics yet: they appear with the first reading.' : table(HEADINGS, views.map(rowOf));
@@ -55,11 +56,26 @@ export function setMetric(device: string, metric: string, options: Options): Pro
 
 export async function clearMetric(device: string, metric: string, options: Options): Promise<number> {
   const named = SETTABLE.filter((name) => options[name] === true);
-  const cleared = (named.length > 0 ? named : SETTABLE).map((name) => [name, null]);
+  const cleared: [string, null][] = (named.length > 0 ? named : SETTABLE).map((name) => [name, null]);
+  if (isProfile(device) && (named.length === 0 || named.includes('scale'))) cleared.push(['sentIn', null]);
   return change(device, { metric, ...Object.fromEntries(cleared) }, options);
 }
 
+const isProfile = (device: string): boolean => device.includes('*') || device.startsWith('profile:');
+
+/** A pattern stands for the profile that selects exactly it, which the gateway adds if need be. Null removes all of a metric's settings. */
+async function changeProfile(target: string, metric: string, change: object | null, options: Options): Promise<number> {
+  const [params, body] = [{ name: target.replace(/^profile:/, '') }, { metrics: { [metric]: change } }];
+  const { PROFILES } = await import('../../../core/operations/profiles.ts');
+  const profile = await callSite(options, PROFILES.edit, { params, body });
+  const settings = settingText(profile.metrics?.[metric] ?? {}) || 'no settings';
+  const text = `In the profile ${profile.name}, ${metric} has ${settings}, from each device's next reading on.`;
+  return printResult(options.json, profile, `${oneLine(text, 2_000)}\n${matchesText(profile)}`);
+}
+
 async function change(device: string, body: SetRequest, options: Options): Promise<number> {
+  const { metric, all: _, ...setting } = body as SetRequest & { all?: boolean };
+  if (isProfile(device)) return changeProfile(device, metric, setting, options);
   return printChanged(
     await callSite(options, METRIC_SETTINGS.set, { params: paramsOf(device, options), body }),
     options,
@@ -73,6 +89,8 @@ function paramsOf(name: string, { data }: Options): { site: string; device: stri
 
 export async function addMetric(device: string, metric: string, options: Options): Promise<number> {
   const { formula, maxAge: maxAgeMs, unit, label } = options;
+  if (isProfile(device))
+    return changeProfile(device, metric, { formula, maxAgeMs: maxAgeMs ?? null, unit, label }, options);
   const body = { metric, formula, maxAgeMs, unit, label } as AddRequest;
   const added = await callSite(options, METRIC_SETTINGS.add, { params: paramsOf(device, options), body });
   const now = added.value === null ? `has no value now: ${added.problem}` : `is now ${valueText(added)}`;
@@ -83,6 +101,7 @@ export async function addMetric(device: string, metric: string, options: Options
 }
 
 export async function removeMetric(device: string, metric: string, options: Options): Promise<number> {
+  if (isProfile(device)) return changeProfile(device, metric, null, options);
   await warnOfUses(options, { devices: deviceId(device), metric, remove: 'true' });
   const removed = await callSite(options, METRIC_SETTINGS.remove, {
     params: paramsOf(device, options),

@@ -872,6 +872,7 @@ export const ERROR_CODES = {
     remedy:
       'Check the site and device names. To accept calls, a device must publish a retained `online` to its `availability` topic.',
   },
+  PROFILE_UNKNOWN: { what: 'The profile does not exist.', remedy: 'See `lattice profile list`.' },
   METRIC_UNKNOWN: { what: 'The device has not reported this metric.', remedy: 'See `lattice metric list DEVICE`.' },
   SWITCH_UNKNOWN: {
     what: 'The device has no such output, or Lattice does not know how to switch its firmware.',

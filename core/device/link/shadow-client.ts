@@ -81,12 +81,12 @@ export class ShadowClient {
 
   async #take(kind: TopicKind, payload: Uint8Array): Promise<void> {
     const { apply, state, saved, publish } = this.#options;
-    const { version, delta = {}, desired: whole, reported = {} } = parse(kind, payload);
+    const { version, delta = {}, desired: whole, reported = {}, hasProfiles } = parse(kind, payload);
     // Ignore a stale message that arrived out of order.
     if (version < this.#version) return;
     this.#version = version;
     // Merge a document of version 0 into the saved settings instead of replacing them: the gateway may not have loaded the shadow yet.
-    const isWhole = whole !== undefined && version > 0;
+    const isWhole = whole !== undefined && (version > 0 || hasProfiles === true);
     const desired = isWhole ? whole : mergePatch(this.#desired ?? saved(), whole ?? delta);
     if (isWhole) this.#desired = whole;
     // Each of this device's reports is echoed on `shadow/update/documents`. Detect the echo, or applying and reporting would loop.
@@ -111,7 +111,10 @@ function withDeletions(before: ShadowState, after: ShadowState): ShadowState {
   return { ...after, ...Object.fromEntries(entries) };
 }
 
-function parse(kind: TopicKind, payload: Uint8Array): { version: number } & ShadowDocument['state'] {
+function parse(
+  kind: TopicKind,
+  payload: Uint8Array,
+): { version: number; hasProfiles?: boolean } & ShadowDocument['state'] {
   // No shadow exists yet; the first report creates it.
   if (kind === 'shadow/get/rejected') return { version: 0 };
   const json: unknown = JSON.parse(Buffer.from(payload).toString('utf8'));
@@ -122,6 +125,6 @@ function parse(kind: TopicKind, payload: Uint8Array): { version: number } & Shad
     return { version, delta: state };
   }
   const document = kind === 'shadow/get/accepted' ? json : { ...(json as { current: object }).current, timestamp: 0 };
-  const { version, state } = shadowDocumentSchema.parse(document);
-  return { version, desired: {}, ...state };
+  const { version, state, inherited } = shadowDocumentSchema.parse(document);
+  return { version, hasProfiles: inherited !== undefined, desired: {}, ...state };
 }

@@ -14,7 +14,7 @@ const settingSchema = z
   .min(1)
   .max(128)
   .refine((name) => name.isWellFormed() && !/\p{Cc}/u.test(name), 'contains invalid characters');
-const stateSchema: z.ZodType<ShadowState> = z.record(settingSchema, z.json());
+export const stateSchema: z.ZodType<ShadowState> = z.record(settingSchema, z.json());
 
 export const requestSchema = z.object({
   state: z.strictObject({ desired: stateSchema.nullish(), reported: stateSchema.nullish() }),
@@ -57,6 +57,8 @@ export const shadowDocumentSchema = z
     waiting: z.array(z.string()).exactOptional(),
     /** Settings with conflicting concurrent writes, for an operator to resolve. */
     conflicts: z.record(z.string(), conflictSchema).exactOptional(),
+    /** The desired settings that come from profiles, in whole or in part. If present, `desired` is complete even at version 0. */
+    inherited: z.array(z.string()).exactOptional(),
     /** Why a desired setting may have no effect. Only over HTTP. */
     warning: z.string().exactOptional(),
   })

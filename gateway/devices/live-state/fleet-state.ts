@@ -144,6 +144,10 @@ export class FleetState {
       onRefused: (error) => this.#noteFull(error),
     });
     this.profiles = new Profiles(options.site, shared);
+    shared.state.onChange(({ key, leaf }) => {
+      if (leaf === META_LEAF && key.startsWith(`${options.site}/`))
+        this.profiles.noteChanged(key.slice(options.site.length + 1));
+    });
     this.settings = new MetricSettings({
       profiles: this.profiles,
       shared,

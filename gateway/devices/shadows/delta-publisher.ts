@@ -1,18 +1,21 @@
 import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
-import { meshTopic, type ShadowDocument, type ShadowKind } from '../../../core/protocol/index.ts';
+import { isSame, meshTopic, type ShadowDocument, type ShadowKind } from '../../../core/protocol/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { SHADOWS } from './records.ts';
-import type { Shadows } from './shadows.ts';
+import type { ShadowProfiles, Shadows } from './shadows.ts';
 import { deltaMessage } from './view.ts';
 
 const GATHER_MS = 50;
+/** A profile's change can make a whole fleet due at once. */
+const TOLD_PER_TURN_MAX = 500;
 /** A delta that the device has not yet applied is republished at this interval, in case of a lost message or a shard move. */
 const REMIND_MS = 60_000;
 
 export interface DeltaPublisherOptions {
   site: string;
   shared: Pick<SharedState, 'state' | 'isWhole'>;
-  shadows: Pick<Shadows, 'get' | 'records'>;
+  shadows: Pick<Shadows, 'get' | 'records' | 'isLoaded'>;
+  profiles?: ShadowProfiles | undefined;
   isOwner: (site: string, device: string) => boolean;
   isOffline: (site: string, device: string) => boolean;
   /** Publishes an MQTT message at QoS 1. */
@@ -34,6 +37,7 @@ export class DeltaPublisher {
   readonly #documents = new Map<string, Omit<ShadowDocument, 'timestamp'>>();
   readonly #timers: Timer[] = [];
   #gathering: Timer | undefined;
+  #haveProfilesChanged = false;
   #stopListening: () => void = () => {};
 
   constructor(options: DeltaPublisherOptions) {
@@ -44,6 +48,11 @@ export class DeltaPublisher {
     const { site, shared, clock } = this.#options;
     this.#stopListening = shared.state.onChange(({ collection, key }) => {
       if (collection === SHADOWS && key.startsWith(`${site}/`)) this.#lookAt(key, true);
+    });
+    this.#options.profiles?.onChange((device) => {
+      if (device === undefined) this.#haveProfilesChanged = true;
+      else this.#lookAt(`${site}/${device}`);
+      this.#gather();
     });
     this.#timers.push(repeat(clock, REMIND_MS, () => this.#remind()));
     this.#gather();
@@ -64,7 +73,13 @@ export class DeltaPublisher {
 
   #remind(): void {
     this.#told.clear();
-    for (const key of this.#options.shadows.records.keys(this.#options.site)) this.#lookAt(key);
+    this.#lookAtAll();
+  }
+
+  #lookAtAll(): void {
+    const { site, shadows, profiles } = this.#options;
+    for (const key of shadows.records.keys(site)) this.#lookAt(key);
+    for (const device of profiles?.settings().size ? profiles.devices() : []) this.#lookAt(`${site}/${device}`);
   }
 
   #lookAt(key: string, isChanged = false): void {
@@ -73,7 +88,7 @@ export class DeltaPublisher {
   }
 
   #gather(): void {
-    if (this.#due.size === 0 || this.#timers.length === 0) return;
+    if ((this.#due.size === 0 && !this.#haveProfilesChanged) || this.#timers.length === 0) return;
     this.#gathering ??= this.#options.clock.setTimer(GATHER_MS, () => {
       this.#gathering = undefined;
       this.#tell();
@@ -82,11 +97,12 @@ export class DeltaPublisher {
   }
 
   #tell(): void {
-    const { site, shared, shadows, isOwner } = this.#options;
-    if (this.#due.size === 0 || !shared.isWhole) return;
-    const due = [...this.#due];
-    this.#due.clear();
-    for (const [key, isChanged] of due) {
+    const { site, shared, shadows, profiles, isOwner } = this.#options;
+    if (!shared.isWhole || !shadows.isLoaded) return;
+    if (this.#haveProfilesChanged && profiles?.settings().size) this.#lookAtAll();
+    this.#haveProfilesChanged = false;
+    for (const [key, isChanged] of [...this.#due.entries().take(TOLD_PER_TURN_MAX)]) {
+      this.#due.delete(key);
       const device = key.slice(site.length + 1);
       const shadow = isOwner(site, device) ? shadows.get(site, device) : undefined;
       if (shadow === undefined) {
@@ -99,7 +115,11 @@ export class DeltaPublisher {
       this.#documents.set(key, current);
       // Also sends an unchanged document if none is known to have been sent: after a restart, a shard move or a failed publish. The device
       // may have missed the deletion of a setting, which a delta message cannot express.
-      if (isChanged || (documents.previous === undefined && shadow.version > 0))
+      const { previous } = documents;
+      const isNews = previous
+        ? !isSame(previous.state.desired, shadow.state.desired)
+        : shadow.version > 0 || shadow.inherited;
+      if (isChanged || isNews)
         this.#publish(device, 'shadow/update/documents', documents).catch(() => this.#documents.delete(key));
       this.#tellDevice(key, device, shadow);
     }

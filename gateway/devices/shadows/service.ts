@@ -14,6 +14,7 @@ export interface ShadowServiceOptions {
   site: string;
   otherSites: readonly string[];
   sites?: ShadowsOptions['sites'];
+  profiles?: ShadowsOptions['profiles'];
   shared: SharedState;
   agreement: Pick<Consensus, 'coordinator' | 'onLeadership'>;
   author: AuditAuthor;

@@ -14,6 +14,17 @@ import type { Sites } from '../multi-site/index.ts';
 import { ShadowRecords } from './records.ts';
 import { desiredNow, documentOf, fateOf, isEmptyShadow, type ShadowParts } from './view.ts';
 
+/** The desired state that profiles give this site's devices, which go by the names in their topics. */
+export interface ShadowProfiles {
+  isLoaded(): boolean;
+  /** The settings that any profile has or had. */
+  settings(): ReadonlySet<string>;
+  of(device: string): ShadowState;
+  /** The devices that have reported. */
+  devices(): Iterable<string>;
+  onChange(listener: (device?: string) => void): void;
+}
+
 export interface ShadowsOptions {
   site: string;
   otherSites: readonly string[];
@@ -22,6 +33,7 @@ export interface ShadowsOptions {
   fleet: Pick<Fleet, 'change'>;
   /** Commits desired state at another site, when that site does not share its state with this one. */
   sites?: Pick<Sites, 'rollOut' | 'desired'> | undefined;
+  profiles?: ShadowProfiles | undefined;
   author: AuditAuthor;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
@@ -58,8 +70,20 @@ export class Shadows {
     this.records = new ShadowRecords(options.shared);
   }
 
-  /** Undefined if the device has no desired or reported state. */
+  /** The desired state without what comes from profiles. */
+  own(site: string, device: string): ShadowState {
+    return desiredNow(this.#parts(`${site}/${device}`));
+  }
+
+  /** False while a document would lack the settings of profiles, which a device would then drop. */
+  get isLoaded(): boolean {
+    const { profiles } = this.#options;
+    return profiles === undefined || profiles.settings().size === 0 || profiles.isLoaded();
+  }
+
+  /** Undefined if the device has no desired or reported state. Throws SETTINGS_NOT_LOADED. */
   get(site: string, device: string): ShadowDocument | undefined {
+    if (!this.isLoaded) throw new LatticeError('SETTINGS_NOT_LOADED', 'The gateway is waiting for the profiles.');
     const parts = this.#parts(`${site}/${device}`);
     return isEmptyShadow(parts) ? undefined : documentOf(parts);
   }
@@ -171,11 +195,17 @@ export class Shadows {
   }
 
   #parts(key: string): ShadowParts {
-    const { records } = this;
+    const [{ records }, { site, profiles }] = [this, this.#options];
+    const reported = records.reported(key);
+    const known = key.startsWith(`${site}/`) ? profiles?.settings() : undefined;
+    const inherited = known?.size ? profiles?.of(key.slice(site.length + 1)) : undefined;
+    // A device that still reports a profile's setting must learn that it has lost it.
+    const isInheriting = inherited && Object.keys({ ...inherited, ...reported.state }).some((name) => known?.has(name));
     return {
       agreed: records.agreed(key),
       waiting: records.waiting(key),
-      reported: records.reported(key),
+      reported,
+      ...(isInheriting && { inherited }),
       nowMs: this.#options.clock.wallMs(),
     };
   }

@@ -3,6 +3,7 @@ import {
   isObject,
   isSame,
   type Json,
+  mergePatch,
   type ShadowConflict,
   type ShadowDocument,
   type ShadowState,
@@ -46,6 +47,8 @@ export interface ShadowParts {
   waiting: ReadonlyMap<string, readonly Waiting[]>;
   reported: { state: ShadowState; changedMs: Record<string, number> };
   nowMs: number;
+  /** The desired state from profiles, if the device has or had any. */
+  inherited?: ShadowState | undefined;
 }
 
 /** The effective desired state: committed settings, and pending ones without a conflict. */
@@ -58,13 +61,14 @@ export function desiredNow({ agreed, waiting }: Pick<ShadowParts, 'agreed' | 'wa
   return state;
 }
 
-export function isEmptyShadow({ agreed, waiting, reported }: ShadowParts): boolean {
-  return agreed === undefined && waiting.size === 0 && isEmpty(reported.state);
+export function isEmptyShadow({ agreed, waiting, reported, inherited }: ShadowParts): boolean {
+  return agreed === undefined && waiting.size === 0 && isEmpty(reported.state) && inherited === undefined;
 }
 
 export function documentOf(parts: ShadowParts): ShadowDocument {
-  const { agreed, waiting, reported, nowMs } = parts;
-  const desired = desiredNow(parts);
+  const { agreed, waiting, reported, nowMs, inherited } = parts;
+  const own = desiredNow(parts);
+  const desired = inherited ? mergePatch(inherited, own) : own;
   const delta = difference(desired, reported.state);
   const open = Object.keys(openSettings(waiting, agreed));
   const conflicts = conflictsOf(parts);
@@ -85,6 +89,7 @@ export function documentOf(parts: ShadowParts): ShadowDocument {
     version: agreed?.version ?? 0,
     timestamp: seconds(nowMs),
     ...(open.length === 0 ? {} : { waiting: open }),
+    ...(inherited && { inherited: Object.keys(inherited).filter((name) => !isSame(own[name], desired[name])) }),
     ...(isEmpty(conflicts) ? {} : { conflicts }),
   };
 }

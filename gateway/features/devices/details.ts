@@ -10,7 +10,7 @@ import type { DeviceView, Row, Viewer } from './view.ts';
 /** A note that takes longer than this is left out. */
 const NOTE_WAIT_MS = 4_000;
 
-type Given = Needs<'devices' | 'inputRules' | 'inspector' | 'metrics' | 'store'>;
+type Given = Needs<'devices' | 'inputRules' | 'inspector' | 'metrics' | 'originsOf' | 'store'>;
 
 /** A device by its name or label, with what explains its missing or doubtful values. Throws ACCOUNT_NOT_FOUND, USAGE. */
 export async function deviceDetails(
@@ -33,6 +33,7 @@ export async function deviceDetails(
     assumedUnits: [],
     unread: [],
     oversized: [],
+    ...(isOwn && parts.originsOf()?.(device.device, viewer.sees)),
   };
   const notes = [
     async () => {

@@ -48,6 +48,7 @@ const NEEDS = [
   'inputRules',
   'inspector',
   'metrics',
+  'originsOf',
   'readings',
   'requestAudit',
   'settings',

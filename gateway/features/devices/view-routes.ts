@@ -31,6 +31,7 @@ type Given = Needs<
   | 'inputRules'
   | 'inspector'
   | 'metrics'
+  | 'originsOf'
   | 'readings'
   | 'requestAudit'
   | 'state'

@@ -118,7 +118,7 @@ class Edits implements Running {
       }),
       liveDevices: () => site.devices.entries().map(({ device }) => device),
       locationOf: (device) => site.devices.labels.load().then(() => site.devices.labels.locationOf(device)),
-      formulaUses: () => usesOf(site.state, config.site),
+      formulaUses: () => usesOf(site.state, config.site, site.devices.names),
       calibrationsOf: (device) =>
         this.#settingsOf(device).flatMap(([metric, { offset = 0, scale = 1 }]) =>
           offset === 0 && scale === 1 ? [] : `${metric} has offset ${offset} and scale ${scale}`,

@@ -15,7 +15,7 @@ export function metricRoutes(
   deviceOf: (params: { site: string; device: string }) => string,
   { metrics, formulas, confirmations }: { metrics: SiteMetrics; formulas: SiteFormulas; confirmations: Confirmations },
   parts: AuditParts,
-  site: Needs<'settings' | 'devices'>,
+  site: Needs<'settings' | 'devices' | 'state'>,
 ): void {
   const route = router(app, {
     invalid: (error) =>
@@ -26,6 +26,10 @@ export function metricRoutes(
       ),
   });
   route(METRIC_SETTINGS.list, async ({ query: { device }, sees }) => {
+    if (device?.includes('*')) {
+      const names = await site.devices.matching([`name=${device}`], sees);
+      return names.flatMap((name) => metrics.list(name, sees ?? (() => true))).map((view) => formulas.explain(view));
+    }
     const imported = await metrics.listImported(device, sees);
     if (device && imported) return imported;
     const names = new Set(imported?.map((view) => view.device));
@@ -43,6 +47,11 @@ export function metricRoutes(
     bodyOf(body, { settings }, stored) {
       if (settings === undefined) return body;
       const [{ virtual, ...given }, { formula, maxAgeMs, virtual: _, ...known } = {}] = [settings, stored?.settings];
+      // What a profile gives, and the record repeats, does not become the device's own.
+      const own =
+        stored && site.state.settings.own(`${site.config.site}/${stored.device}`)?.settings.get(stored.metric);
+      for (const [key, value] of Object.entries(stored?.settings ?? {}) as [keyof typeof given, unknown][])
+        if (own?.[key] === undefined && given[key] === value) delete given[key];
       // The record's own `unit` is the one in force, which may come from the device.
       return {
         ...Object.fromEntries(Object.keys(known).map((key) => [key, null])),

@@ -22,7 +22,7 @@ import {
 } from '../../metrics/index.ts';
 import { type Audit, checkUnit, refuse, type SiteMetrics } from './site-metrics.ts';
 
-const FORMULAS_MAX = { device: 32, site: 1_000 };
+export const FORMULAS_MAX = { device: 32, site: 1_000 };
 
 export interface SiteFormulasOptions {
   site: string;
@@ -107,6 +107,10 @@ export class SiteFormulas {
     if (formula === undefined) metrics.view(device, metric);
     if (formula === undefined)
       refuse(`${metric} of ${device} has no formula. \`lattice data delete\` deletes stored values.`);
+    if (state.settings.own(key)?.settings.get(metric)?.formula === undefined) {
+      const name = state.settings.profiles?.of(device).find((each) => each.metrics?.[metric]?.formula)?.name;
+      refuse(`${metric} comes from the profile ${name}. Remove it there, or exclude ${device} from the profile.`);
+    }
     const isOwn = state.samples.find(formula.collision) !== undefined;
     const readers = this.#readersOf(formula.output).filter((other) => !isOwn && !state.formulas.cycleOf(other));
     if (readers.length > 0)
@@ -145,10 +149,7 @@ export class SiteFormulas {
   #check(formula: Formula, reported: readonly string[], mayWait = false): void {
     const { state, metrics } = this.#options;
     const { output, inputs, expression } = formula;
-    if (!isStorable(output.metric) || isProbe(deviceOf(output)))
-      refuse(
-        "A metric's name starts with a letter, has up to 64 letters, digits and underscores, and is not reserved, as time is.",
-      );
+    checkFormula(formula);
     if (reported.includes(output.metric) || state.samples.find(formula.collision))
       refuse(
         `${deviceOf(output)} already reports ${output.metric}. Choose another name, or correct it with \`lattice metric set\`.`,
@@ -165,11 +166,10 @@ export class SiteFormulas {
         throw new LatticeError(cause.code, `${cause.message} ${hint}`);
       }
     }
-    if (isText(expression.root)) refuse('A formula must give a number; a condition gives 1 or 0.');
     const isFull =
       (state.formulas.latest.get(output.key)?.size ?? 0) >= FORMULAS_MAX.device ||
       [...state.formulas.all()].length >= FORMULAS_MAX.site;
-    if (isFull && !state.formulas.get(output))
+    if (isFull && !state.formulas.latest.get(output.key)?.has(output.metric))
       refuse(`The limits are ${FORMULAS_MAX.device} formulas per device and ${FORMULAS_MAX.site} per site.`);
   }
 
@@ -199,10 +199,19 @@ export class SiteFormulas {
   }
 }
 
+/** The checks that need no device. Throws USAGE. */
+export function checkFormula({ output, expression }: Formula): void {
+  if (!isStorable(output.metric) || isProbe(deviceOf(output)))
+    refuse(
+      "A metric's name starts with a letter, has up to 64 letters, digits and underscores, and is not reserved, as time is.",
+    );
+  if (isText(expression.root)) refuse('A formula must give a number; a condition gives 1 or 0.');
+}
+
 const deviceOf = ({ key }: Input): string => key.slice(key.indexOf('/') + 1);
 const nameOf = (input: Input): string => referenceText({ metric: input.metric, device: deviceOf(input) });
 
-function unitOf(node: ExpressionNode | undefined): string | undefined {
+export function unitOf(node: ExpressionNode | undefined): string | undefined {
   if (node?.type !== 'call') return undefined;
   return node.name === 'round' ? unitOf(node.args[0]) : node.builtIn.unit;
 }

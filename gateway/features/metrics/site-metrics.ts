@@ -267,7 +267,10 @@ function withSentIn({ metric, settings, isUnitAssumed, isWaiting }: MetricView, 
     : change;
 }
 
-function checkChange({ metric, value, settings }: MetricView, change: MetricChange): void {
+export function checkChange(
+  { metric, value, settings }: Pick<MetricView, 'metric' | 'value' | 'settings'>,
+  change: MetricChange,
+): void {
   const isSet = (option: keyof MetricSetting): boolean => (change[option] ?? undefined) !== undefined;
   const isCorrection = (['scale', 'offset', 'min', 'max'] as const).some(isSet);
   if (Object.keys(change).length === 0) refuse('Name at least one option to set or clear.');

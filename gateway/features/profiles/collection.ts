@@ -1,4 +1,4 @@
-import { type Profile, PROFILES, profileSchema } from '../../../core/operations/profiles.ts';
+import { PROFILES, type Profile, profileSchema } from '../../../core/operations/profiles.ts';
 import { referencesOf, renameDevice } from '../../../core/protocol/expression/index.ts';
 import type { Declaration, NameChange } from '../../collections/index.ts';
 import { selectorOf } from '../../metrics/index.ts';
@@ -12,7 +12,9 @@ export const PROFILE_RECORDS: Declaration<Profile> = {
   // A pattern is a standing order, so a profile depends only on the devices that it names.
   refs: ({ devices = [], metrics = {} }) => [
     ...devices.filter((device) => !device.includes('*')).map((device) => ({ device })),
-    ...Object.values(metrics).flatMap(({ formula }) => (formula ? referencesOf(formula).filter((input) => input.device) : [])),
+    ...Object.values(metrics).flatMap(({ formula }) =>
+      formula ? referencesOf(formula).filter((input) => input.device) : [],
+    ),
   ],
   moved,
   moveAct: PROFILES.set.audit,

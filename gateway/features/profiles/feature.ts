@@ -1,7 +1,8 @@
+import type { Sees } from '../../../core/auth/index.ts';
 import { messageOf } from '../../../core/base/errors/index.ts';
-import { serial } from '../../../core/base/serial/index.ts';
 import { inSlices } from '../../../core/base/structures/index.ts';
-import { OnDemandTimer } from '../../../core/base/time/index.ts';
+import { serial } from '../../../core/base/structures/serial.ts';
+import { MINUTE_MS, OnDemandTimer } from '../../../core/base/time/index.ts';
 import { PROFILES, typedProfileSchema } from '../../../core/operations/profiles.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
@@ -10,12 +11,30 @@ import type { Move } from '../../edits/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { checkedProfile, PROFILES_MAX } from './check.ts';
 import { PROFILE_RECORDS } from './collection.ts';
+import { type Origins, originsOf } from './origins.ts';
 import { profileRoutes } from './routes.ts';
+
+declare module '../../wiring/feature.ts' {
+  interface Provided {
+    /** A device's profiles, and where each of its settings comes from. Empty if it matches none. */
+    originsOf(device: string, sees?: Sees): Origins;
+  }
+}
 
 /** Longer than a change is dated ahead, so that no reading still gets the earlier settings. */
 const SETTLE_MS = 2_000;
 
-const NEEDS = ['beforeFormula', 'cluster', 'collections', 'devices', 'fleet', 'readings', 'settings', 'shards', 'state'] as const;
+const NEEDS = [
+  'beforeFormula',
+  'cluster',
+  'collections',
+  'devices',
+  'fleet',
+  'readings',
+  'settings',
+  'shards',
+  'state',
+] as const;
 type Given = Needs<(typeof NEEDS)[number]>;
 
 /** Keeps the records of profiles, and copies them to where gateways apply them (gateway/metrics/profiles.ts). */
@@ -28,8 +47,11 @@ function start(site: Given): Running {
   const copy = (): Promise<unknown> =>
     inTurn(async () => {
       const { records: all, damaged } = await records.read();
-      const names = new Set([...all.keys(), ...state.profiles.all.map(({ name }) => name)]).difference(new Set(damaged));
-      const write = (ms: number) => [...names].filter((name) => state.profiles.write(name, all.get(name), ms)).length > 0;
+      const names = new Set([...all.keys(), ...state.profiles.all.map(({ name }) => name)]).difference(
+        new Set(damaged),
+      );
+      const write = (ms: number) =>
+        [...names].filter((name) => state.profiles.write(name, all.get(name), ms)).length > 0;
       return { applied: state.settings.dated(write) };
     }).then(({ applied }) => applied);
   const records = collections.add(new Collection(PROFILE_RECORDS, { ...collections.deps, onCommit: copy }));
@@ -48,17 +70,23 @@ function start(site: Given): Running {
     leading?.abort();
     leading = token === undefined ? undefined : new AbortController();
     if (leading === undefined) return;
-    void follow({ ...collections.deps, group: cluster.agreement.coordinator }, { prefix: PROFILE_RECORDS.prefix }, leading.signal, {
-      unloaded: 'wait',
-      saved: 'wait',
-      current: ({ records }) => records.size + state.profiles.all.length > 0 && repair.arm(),
-    });
+    void follow(
+      { ...collections.deps, group: cluster.agreement.coordinator },
+      { prefix: PROFILE_RECORDS.prefix },
+      leading.signal,
+      {
+        unloaded: 'wait',
+        saved: 'wait',
+        current: ({ records }) => records.size + state.profiles.all.length > 0 && repair.arm(),
+      },
+    );
   });
   state.profiles.onChange((device) => device === undefined && leading && repair.arm());
   connectDevices(site);
   const tidy = followLosses(site);
 
   return {
+    provides: { originsOf: (device, sees) => originsOf(site, device, sees) },
     routes: (app) => profileRoutes(app, site, records),
     sections: [
       section({
@@ -136,31 +164,30 @@ function connectDevices({ config, clock, log, devices, fleet: { edits, names }, 
 
 /** After a change, announces the devices' new units and labels, and deletes the latest results of the formulas that they have lost. */
 function followLosses({ config: { site }, clock, devices, readings, state }: Given): OnDemandTimer {
-  let due = new Set<string | undefined>();
-  const timer: OnDemandTimer = new OnDemandTimer(clock, SETTLE_MS / 2, async () => {
-    if (clock.monotonicMs() < changedMs + SETTLE_MS || !state.profiles.isLoaded) return timer.arm();
+  let [fresh, settled] = [new Set<string | undefined>(), new Set<string | undefined>()];
+  const timer: OnDemandTimer = new OnDemandTimer(clock, SETTLE_MS, async () => {
+    if (!state.profiles.isLoaded) return timer.arm();
+    const due = state.profiles.hasMetrics ? settled : new Set<undefined>();
+    [fresh, settled] = [new Set(), fresh];
+    if (settled.size > 0) timer.arm();
     const names = due.has(undefined) ? devices.names() : ([...due] as string[]);
     const computed = new Set(state.profiles.formulas().map(({ metric }) => metric));
-    due = new Set();
     for await (const slice of inSlices(names))
       for (const device of slice) {
         const [key, live] = [deviceKey(site, device), devices.live(device)];
-        if (live === undefined && computed.size === 0) continue;
-        const period = state.settings.latest(key);
-        if (live && period) readings.live.discovery.noteDescribed(live);
+        if (live && state.settings.latest(key)) readings.live.discovery.noteDescribed(live);
         for (const metric of computed) {
-          const isLost = period?.sinceMs.has(metric) && period.settings.get(metric)?.formula === undefined;
+          const [last, previous] = state.settings.calibrations(key, metric).toReversed();
+          // Later on, the device may report a metric of this name itself.
+          const isLost = last && !last.formula && previous?.formula && last.fromMs > clock.wallMs() - MINUTE_MS;
           if (!isLost || state.samples.find({ key, metric, leaf: `=sample.${metric}~own` })) continue;
           if (live) readings.live.discovery.forgetMetric(live, metric);
           state.forgetMetric(site, device, metric);
         }
       }
   });
-  let changedMs = 0;
-  state.settings.onChange((key) => {
-    if (!key.startsWith(`${site}/`) || !isUsed) return;
-    due.add(key === state.settings.everyKey ? undefined : key.slice(site.length + 1));
-    changedMs = clock.monotonicMs();
+  state.profiles.onChange((device) => {
+    fresh.add(device);
     timer.arm();
   });
   return timer;

@@ -8,25 +8,23 @@ import {
   type ProfileView,
   type TypedProfile,
   typedProfileSchema,
-  type ValueOrigin,
 } from '../../../core/operations/profiles.ts';
 import { selects } from '../../../core/protocol/devices/selector.ts';
-import { deviceKey, isObject, type Json, mergePatch, type ShadowState } from '../../../core/protocol/index.ts';
-import { actorOf, router } from '../../api/index.ts';
-import { assertAdmin } from '../../api/router.ts';
+import { mergePatch, type ShadowState } from '../../../core/protocol/index.ts';
+import { actorOf, adminAccess, router } from '../../api/index.ts';
 import { writeBack } from '../../api/write-back.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import { type Collection, withRevision } from '../../collections/index.ts';
-import { byPrecedence, selectorOf, settingsOf } from '../../metrics/index.ts';
+import { byPrecedence, selectorOf } from '../../metrics/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { refuse } from '../metrics/site-metrics.ts';
-import { checkedProfile, PROFILES_MAX, RESERVED } from './check.ts';
+import { checkedProfile, PROFILES_MAX } from './check.ts';
 
-type Given = Needs<'beforeFormula' | 'devices' | 'fleet' | 'settings' | 'state'>;
+type Given = Needs<'beforeFormula' | 'devices' | 'settings' | 'state'>;
 
 export function profileRoutes(app: FastifyInstance, site: Given, records: Collection<Profile>): void {
-  const { devices, state } = site;
-  const route = router(app);
+  const { devices } = site;
+  const [route, { assertAdmin }] = [router(app), adminAccess(site.config)];
   const readAll = async (): Promise<Profile[]> => [...(await records.read()).records.values()].sort(byPrecedence);
   const viewsOf = async (all: Profile[]): Promise<ProfileView[]> => {
     const hasTerms = all.some(({ where }) => where);
@@ -63,7 +61,7 @@ export function profileRoutes(app: FastifyInstance, site: Given, records: Collec
     let write = (): Promise<Profile> =>
       records.change(target, undefined, async (known, draft) => {
         const after = checked(known);
-        assertAllowed(request, known, after);
+        if (changesPis(known, after)) assertAdmin(request);
         if (!known && (await draft.all()).size >= PROFILES_MAX) refuse(`A site may have ${PROFILES_MAX} profiles.`);
         draft.act = { act: PROFILES.set.audit, details: { ...(after as Act['details']), ...actorOf(request) } };
         return after;
@@ -97,7 +95,9 @@ export function profileRoutes(app: FastifyInstance, site: Given, records: Collec
     const all = await readAll();
     const isPattern = name.includes('*');
     const id = find(all, name)?.name ?? (isPattern ? nameFor(name, all) : name);
-    const isRemoval = Object.values(patch.metrics ?? {}).some((each) => !each || Object.values(each).every((v) => v === null));
+    const isRemoval = Object.values(patch.metrics ?? {}).some(
+      (each) => !each || Object.values(each).every((v) => v === null),
+    );
     const mayAdd = isPattern ? !isRemoval : (patch.devices ?? patch.where);
     return save(request, { id, ...query }, storedUnits, (known) => {
       if (!known && !mayAdd) unknown(all, name, isPattern ? '' : ' To add it, say which devices it is for.');
@@ -118,60 +118,30 @@ export function profileRoutes(app: FastifyInstance, site: Given, records: Collec
     const act = { act: PROFILES.remove.audit, details: { name: id, ...actorOf(request) } };
     await records.change({ id, ...query }, act, (known, draft) => {
       if (draft.modRevision === 0) unknown(all, name);
-      assertAllowed(request, known);
+      if (changesPis(known)) assertAdmin(request);
       return undefined;
     });
-  });
-  route(PROFILES.origins, async ({ params, sees = () => true }) => {
-    const device = devices.inPath(params);
-    if (!sees(device)) return { profiles: [], values: [] };
-    if (!state.profiles.isLoaded) await devices.labels.catchUp();
-    const profiles = state.profiles.of(device);
-    const values = originsOf(site, device, profiles).filter(({ kind, name }) => kind !== 'metric' || sees(device, name));
-    return { profiles: profiles.map(({ name }) => name), values };
   });
 }
 
 /** Changing a Pi's sensors or program needs an administrator, also through a profile. */
-function assertAllowed(request: FastifyRequest, ...versions: (Profile | undefined)[]): void {
+function changesPis(before: Profile | undefined, after?: Profile): boolean {
   const forPis = (of?: Profile) => {
     const { name, metrics, shadow, ...rest } = of ?? {};
-    return of && (of.sensors || 'program' in of) ? rest : undefined;
+    return of && (of.sensors || of.program) ? rest : undefined;
   };
-  if (!isDeepStrictEqual(forPis(versions[0]), forPis(versions[1]))) assertAdmin(request);
+  return !isDeepStrictEqual(forPis(before), forPis(after));
 }
 
 /** A free name for the profile of a pattern, such as `hive` for `hive-*`. */
 function nameFor(pattern: string, all: Profile[]): string {
-  const stem = pattern.match(/[A-Za-z0-9]+/g)?.join('-').slice(0, 58) ?? 'all';
+  const stem =
+    pattern
+      .match(/[A-Za-z0-9]+/g)
+      ?.join('-')
+      .slice(0, 58) ?? 'all';
   for (let count = 1; ; count++) {
     const name = count === 1 ? stem : `${stem}-${count}`;
     if (!all.some((each) => each.name === name)) return name;
   }
-}
-
-/** Each value that a device has, from the first of its own settings and its profiles that sets it. */
-function originsOf({ config, devices, fleet, state }: Given, device: string, profiles: Profile[]): ValueOrigin[] {
-  const key = deviceKey(config.site, device);
-  const inForce = state.settings.latest(key)?.settings;
-  const found = new Map<string, ValueOrigin>();
-  const own = { shadow: fleet.shadows.own(config.site, devices.ownName(device)) } as Partial<Profile>;
-  for (const source of [own, ...profiles]) {
-    const { name: profile, shadow = {}, sensors = [] } = source;
-    const add = (kind: ValueOrigin['kind'], name: string, option: string | undefined, value: Json): void => {
-      const id = JSON.stringify([kind, name, option]);
-      if (profile && found.has(id)) found.get(id)?.overrides.push(profile);
-      else found.set(id, { kind, name, option, value, profile, overrides: [] });
-    };
-    const addShadow = (name: string, value: Json, path?: string): void => {
-      if (!isObject(value) || Object.keys(value).length === 0) add('shadow', name, path, value);
-      else for (const [step, inner] of Object.entries(value)) addShadow(name, inner, path ? `${path}.${step}` : step);
-    };
-    for (const [metric, setting] of profile ? settingsOf(source) : (state.settings.own(key)?.settings ?? []))
-      for (const [option, value] of Object.entries(setting))
-        if (Object.hasOwn(inForce?.get(metric) ?? {}, option)) add('metric', metric, option, value as Json);
-    for (const [name, value] of Object.entries(shadow)) if (!RESERVED.includes(name)) addShadow(name, value);
-    for (const sensor of sensors) add('sensor', sensor, undefined, true);
-  }
-  return [...found].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, each]) => each);
 }

@@ -131,6 +131,11 @@ GET /unknown-units reader console
 POST /devices/:site/:device/metrics operator console metric.set
 POST /devices/:site/:device/metrics/add operator console metric.add
 POST /devices/:site/:device/metrics/remove operator console metric.remove
+GET /profiles reader
+GET /profiles/:name reader
+POST /profiles operator profile.set
+POST /profiles/:name operator profile.set
+DELETE /profiles/:name operator profile.remove
 GET /devices/:site/:device/name reader console
 GET /devices/:site/:device/rejections reader console
 POST /devices/:site/:device/trace reader
