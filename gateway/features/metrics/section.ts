@@ -55,7 +55,7 @@ export function metricSections(
       virtual: __,
       maxAgeMs: ___,
       ...now
-    } = settings.latest(prefix + device)?.settings.get(metric) ?? {};
+    } = settings.own(prefix + device)?.settings.get(metric) ?? {};
     const change = { ...Object.fromEntries(Object.keys(now).map((key) => [key, null])), ...options };
     if (Object.entries(change).some(([key, value]) => value !== Object(now)[key]))
       await call(METRIC_SETTINGS.set, { params, body: { ...both, ...change } });
@@ -67,7 +67,7 @@ export function metricSections(
     idOf,
     read: () =>
       [...settings.keys()].flatMap((key) =>
-        Array.from((key.startsWith(prefix) && settings.latest(key)?.settings) || [], ([metric, setting]) =>
+        Array.from((key.startsWith(prefix) && settings.own(key)?.settings) || [], ([metric, setting]) =>
           declaredOf(key.slice(prefix.length), metric, setting),
         ),
       ),

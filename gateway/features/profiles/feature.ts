@@ -91,7 +91,7 @@ function start(site: Given): Running {
     sections: [
       section({
         key: 'profiles',
-        follows: ['settings', 'labels'],
+        follows: ['settings'],
         schema: typedProfileSchema,
         max: PROFILES_MAX,
         idOf: ({ name }) => name,
