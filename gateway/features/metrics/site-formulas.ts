@@ -107,7 +107,7 @@ export class SiteFormulas {
     if (formula === undefined) metrics.view(device, metric);
     if (formula === undefined)
       refuse(`${metric} of ${device} has no formula. \`lattice data delete\` deletes stored values.`);
-    if (state.settings.own(key)?.settings.get(metric)?.formula === undefined) {
+    if (state.settings.own(formula.output.key)?.settings.get(metric)?.formula === undefined) {
       const name = state.settings.profiles?.of(device).find((each) => each.metrics?.[metric]?.formula)?.name;
       refuse(`${metric} comes from the profile ${name}. Remove it there, or exclude ${device} from the profile.`);
     }
