@@ -38,14 +38,34 @@ const previewRequest = rules.alertRuleRequestSchema.pick({
   exclude: true,
   locations: true,
   where: true,
+  severity: true,
+  repeatMs: true,
 });
 export type AlertPreviewRequest = z.output<typeof previewRequest>;
 
+export const PREVIEW_DAYS = 30;
+
+const previewAlarm = z.object({
+  device: z.string(),
+  metric: z.string().optional(),
+  value: z.number().optional(),
+  atMs: z.number(),
+  untilMs: z.number().optional().describe('Absent for an event, and while it is firing.'),
+  isEvent: z.boolean().optional(),
+  isFlapping: z.boolean().optional().describe('Its recoveries and firings were held back for a while.'),
+});
+
 const preview = z.object({
+  fromMs: z.number(),
+  toMs: z.number(),
+  sensors: z.int().describe('The devices that the rule reads.'),
   firings: z.number(),
+  alarms: z.array(previewAlarm).describe('The last 200 firings, oldest first.'),
+  messages: z.int().describe('The alarms and all-clears that one person would have got, after grouping.'),
+  reminders: z.int().describe('The further messages, if nobody had acknowledged an alarm.'),
   isFiring: z.boolean(),
   lastFiredMs: z.number().optional(),
-  days: z.number().describe('How many of the 7 days have readings.'),
+  days: z.number().describe('How many of the days have readings.'),
 });
 export type AlertPreview = z.output<typeof preview>;
 
@@ -84,7 +104,8 @@ export const ALERTS = {
     audit: 'alert.add',
     body: rules.alertRuleRequestSchema.extend({ ...ruleLimits, silences, recurringSilences: silences }),
   }),
-  preview: operation('POST /alerts/preview', 'How often a rule would have fired in the last 7 days.', {
+  preview: operation('POST /alerts/preview', 'When a rule would have fired in the last 30 days. It changes nothing.', {
+    timeoutMs: 180_000,
     console: true,
     body: previewRequest.extend(ruleLimits),
     response: preview,

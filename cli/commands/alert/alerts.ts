@@ -4,7 +4,7 @@ import { ALERTS } from '../../../core/operations/alerts.ts';
 import { type AlertRuleRequest, type AlertSilenceRequest, alertNameSchema } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { type DestinationOptions, destinationsOf } from './destinations.ts';
-import { historyText, listText, ruleText, silenceText, testText } from './text.ts';
+import { historyText, listText, previewText, ruleText, silenceText, testText } from './text.ts';
 
 export interface Options {
   data: string;
@@ -56,7 +56,9 @@ function policyOf({
   };
 }
 
-export async function addRule(options: SettingOptions & { when: string; replace: boolean }): Promise<number> {
+export async function addRule(
+  options: SettingOptions & { when: string; replace: boolean; dryRun?: boolean },
+): Promise<number> {
   const { name, when, for: forMs, device = ['*'], exclude, location: locations, hysteresis, replace } = options;
   if (device.length === 0 || locations?.length === 0 || options.where?.length === 0)
     throw new LatticeError(
@@ -78,6 +80,22 @@ export async function addRule(options: SettingOptions & { when: string; replace:
     repeatMs: options.repeat === 'default' ? undefined : options.repeat,
     destinations: destinationsOf(options),
   };
+  if (options.dryRun) {
+    const { until, devices, where, severity, repeatMs } = body;
+    const tried = {
+      when,
+      until,
+      forMs,
+      devices,
+      exclude,
+      locations,
+      where,
+      hysteresis: body.hysteresis,
+      severity,
+      repeatMs,
+    };
+    return printResult(options.json, await callSite(options, ALERTS.preview, { body: tried }), previewText);
+  }
   return printResult(options.json, await callSite(options, ALERTS.add, { body }), (rule) => ruleText('Added', rule));
 }
 

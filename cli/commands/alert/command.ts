@@ -97,6 +97,7 @@ Conditions:
   'soil.moisture < 20'  the same for one metric
   'temperature > @max'  each device's own limit, from its attribute max (see \`lattice device set\`)
   'A and (B or not C)'  combined comparisons, which may use formulas: 'temperature > temperature@outside + 5'
+  'action == single'    an event, such as a button press; each occurrence notifies (see \`lattice metric set --kind\`)
   'battery low'         a battery's percentage, flag, level or voltage is low
   silent                a device sends no readings
   anomaly [METRIC]      the anomaly detector flags a metric
@@ -113,6 +114,8 @@ A critical alarm is repeated until it is acknowledged. Every rule also publishes
 
 Examples:
   $ lattice alert add freezer --when 'any temperature > -15' --for 5m --device 'freezer-*' --webhook https://ntfy.sh/my-topic
+  $ lattice alert add freezer --when 'any temperature > -15' --for 5m --dry-run
+  $ lattice alert add bell --when 'action == single' --device doorbell
   $ lattice alert add warm --when 'any temperature > @max' --for 10m --where type=freezer
   $ lattice alert add mould --when 'any humidity > 85 and any temperature > 15' --location Greenhouse --exclude 'test-*'
   $ lattice alert add hot --when 'any temperature > 30' --until 'any temperature < 27' --location Greenhouse
@@ -132,6 +135,7 @@ Examples:
     meshOptions(alert.command(name)).description(description).argument('<name>', 'name of the rule');
   const add = ruleCommand('add', 'add an alert rule').requiredOption('--when <condition>', 'the condition; see below');
   ruleOptions(add).option('--replace', 'replace the rule of this name, if there is one', false);
+  add.option('--dry-run', 'show when it would have fired in the last 30 days, and add nothing');
   destinationOptions(add)
     .details(ADD_HELP)
     .run(async (options, name) => (await load()).addRule({ ...options, name }));

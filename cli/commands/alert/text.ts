@@ -1,4 +1,5 @@
 import { count, oneLine, table } from '../../../core/base/command/output.ts';
+import { type AlertPreview, PREVIEW_DAYS } from '../../../core/operations/alerts.ts';
 import {
   audienceOf,
   hasNoRecipient,
@@ -9,6 +10,7 @@ import {
 import type { AlertEvent, AlertRule, AlertsView, AlertTestResult } from '../../../core/protocol/index.ts';
 import { span } from '../../../core/protocol/wording/automation-text.ts';
 import { deliveryLines } from '../../views/alert-lines.ts';
+import { shortened } from '../../views/value-rows.ts';
 
 const ACTIVE_SHOWN_MAX = 50;
 
@@ -119,6 +121,29 @@ export function testText({ results }: AlertTestResult): string {
 
 export function silenceText(rule: AlertRule): string {
   return silenceLines(rule).join('\n') || `${rule.name} is not silenced.`;
+}
+
+export function previewText({ firings, alarms, messages, reminders, days, sensors }: AlertPreview): string {
+  const some = (number: number, noun: string): string => `${count(number)} ${noun}${number === 1 ? '' : 's'}`;
+  const period = `the last ${PREVIEW_DAYS} days`;
+  if (days === 0)
+    return `${sensors === 0 ? 'No device matches the rule and reports its values' : `There are no readings from ${period}`}. Nothing was added.`;
+  const rows = alarms
+    .slice(-ACTIVE_SHOWN_MAX)
+    .map(({ atMs, untilMs, device, metric, value, isEvent, isFlapping }) => [
+      time(atMs),
+      metric ? `${device}: ${metric}` : device,
+      String(shortened(value) ?? '-'),
+      (isEvent ? 'event' : untilMs ? time(untilMs) : 'still firing') + (isFlapping ? ' (flapping)' : ''),
+    ]);
+  const more = reminders > 0 ? `, and ${some(reminders, 'reminder')} if nobody acknowledges` : '';
+  return [
+    ...(firings > 0 ? [table(['FIRED', 'DEVICE', 'VALUE', 'ENDED'], rows), ''] : []),
+    `In ${period}, on ${some(sensors, 'device')}, the rule would ${firings > 0 ? `have fired ${some(firings, 'time')}: ${some(messages, 'message')}${more}` : 'not have fired'}.`,
+    ...(firings > rows.length ? [`The table has the last ${rows.length}.`] : []),
+    ...(days < PREVIEW_DAYS ? [`There are readings for only ${days} of those days.`] : []),
+    'Messages about missing data are not counted. Nothing was added.',
+  ].join('\n');
 }
 
 export function historyText(events: AlertEvent[]): string {

@@ -67,7 +67,7 @@ import {
 import { Engine, type EngineOptions } from './engine/engine.ts';
 import { silenceNotice, tallyOf } from './evaluation/silence-notice.ts';
 import type { FactChange } from './no-data/lost-coverage.ts';
-import { type PreviewOptions, preview } from './past/preview.ts';
+import { type PreviewOptions, preview } from './trial/preview.ts';
 import type { Version } from './past/replay.ts';
 import { RuleLog } from './past/rule-log.ts';
 import { type Draft, existing, plain, RuleBook, type RuleChange, type RuleRequest } from './setup/rule-book.ts';
@@ -284,11 +284,11 @@ export class AlertService {
   }
 
   async preview(request: AlertPreviewRequest, store: Pick<PreviewOptions, 'source' | 'isCancelled'>) {
-    const { site, clock, devices, labels, entryOf: entry } = this.#options;
+    const { site, clock, labels, log } = this.#options;
     await labels.load();
-    const names = () => Array.from(devices.lastSeen(site), ([name]) => name).filter((name) => !isProbe(name));
-    const [facts, toMs] = [this.engine.directory, Math.floor(clock.wallMs())];
-    return preview(request, { ...store, directory: { names, entry }, facts, toMs });
+    const devices = Array.from(this.#options.devices.lastSeen(site), ([name]) => name).filter((name) => !isProbe(name));
+    const [{ directory }, toMs] = [this.engine, Math.floor(clock.wallMs())];
+    return preview(request, { ...store, devices, directory, toMs, log });
   }
 
   async edit(name: string, change: RuleChange, by: string, revision?: string): Promise<AlertRule> {

@@ -3,6 +3,7 @@ import { DAY_MS } from '../../../core/base/time/units.ts';
 import type { Source } from '../../../core/history/index.ts';
 import type { AutomationPreview } from '../../../core/protocol/automations/automations.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { isEvent, isOccurrence } from '../../devices/registry/quantity.ts';
 import { storedSamples } from '../alerts/index.ts';
 import { refuse } from './actions.ts';
 import { type Directory, inputsFrom } from './core/condition.ts';
@@ -47,7 +48,8 @@ export async function replay(rule: Rule, options: ReplayOptions): Promise<Automa
       const sample = samples.pop() as Sample;
       const entry = entries.get(sample.device) as DeviceEntry;
       Object.assign(entry, { lastSeenMs: nowMs, metrics: { ...entry.metrics, [sample.metric]: sample.value } });
-      inputs.note(sample);
+      const hasOccurred = isEvent(entry, sample.metric) && isOccurrence(sample.value);
+      inputs.note(hasOccurred ? { ...sample, occurrence: String(nowMs) } : sample);
     }
     const evaluation = inputs.evaluate(rule, now());
     ({ control } = step(control, { ...undisturbed, ...evaluation, nowMs, time: schedule.at(nowMs) }));

@@ -2,6 +2,7 @@ export * from './channels/index.ts';
 export { CONTACT_SERVICES, CONTACTS } from './collection.ts';
 export type { Caller } from './contacts/contacts.ts';
 export { accountOf, hasLeft, type People } from './contacts/people.ts';
+export { Groups, sharesMessageWith } from './delivery/groups.ts';
 export type { Sender } from './delivery/relay.ts';
 export { generalNotice, NOTICE, problemEvent } from './notices.ts';
 export { type Host, Notifications } from './notifications.ts';

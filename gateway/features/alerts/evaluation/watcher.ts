@@ -108,11 +108,11 @@ export interface WatcherOptions
   /** Whether this gateway is cut off from the KV store, so that its copy of the rules and alerts may be outdated or empty. */
   isAlone: () => boolean;
   limitsOf: (entry: DeviceEntry) => DeviceLimits;
-  mirror: Mirror;
-  writer: InboxWriter;
+  mirror: Pick<Mirror, 'rules' | 'revision' | 'rulesVersion' | 'open' | 'alertsOf' | 'isFull'>;
+  writer: Pick<InboxWriter, 'add' | 'inFlight' | 'levelInFlight' | 'discarded'>;
   directory: Pick<Directory, 'entryOf' | 'locationOf' | 'factsOf'>;
   labels: { isKnown: boolean; isLoaded: boolean };
-  overflow: Overflow;
+  overflow: Pick<Overflow, 'rules' | 'rulesOf' | 'note'>;
   reporting: ReportingStore;
   devices: { lastSeen(site: string): Iterable<readonly [string, unknown]> };
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;

@@ -147,17 +147,9 @@ export class NoData {
   }
 
   sensorOf(key: string): Sensor | undefined {
-    const { device, metric } = subjectOf(key);
-    const entry = this.#options.directory.entryOf(device);
-    if (entry === undefined) return undefined;
-    const limits = this.#options.limitsOf(entry);
-    const { intervalMs, limitMs } = metric === undefined ? limits.whole : limits.device([metric]);
-    const seenMs = metric !== undefined && limits.isExpected(metric) ? limits.metric(metric).seenMs : entry.lastSeenMs;
-    return {
-      intervalMs: (metric && limits.metric(metric).pace.intervalMs) || intervalMs,
-      seenMs: !this.#hasScanned ? 0 : limitMs === null ? undefined : seenMs,
-      ageMs: this.#ageMs,
-    };
+    const entry = this.#options.directory.entryOf(subjectOf(key).device);
+    const sensor = entry && sensorOf(key, entry, this.#options.limitsOf(entry));
+    return sensor && { ...sensor, ...(!this.#hasScanned && { seenMs: 0 }), ageMs: this.#ageMs };
   }
 
   onClockStep(nowMs: number): void {
@@ -536,6 +528,17 @@ export class NoData {
     const isRetired = reporting.knownMs === 0 && seenMs < rule.createdAtMs - RETIRED_MS;
     return isRetired ? isNamed(rule, entry.device) : isClaimed || isEstablished(reporting, entry.input);
   }
+}
+
+/** The pace of the sensor that an alert is about. */
+export function sensorOf(key: string, entry: DeviceEntry, limits: DeviceLimits): Omit<Sensor, 'ageMs'> {
+  const { metric } = subjectOf(key);
+  const { intervalMs, limitMs } = metric === undefined ? limits.whole : limits.device([metric]);
+  const seenMs = metric !== undefined && limits.isExpected(metric) ? limits.metric(metric).seenMs : entry.lastSeenMs;
+  return {
+    intervalMs: (metric && limits.metric(metric).pace.intervalMs) || intervalMs,
+    seenMs: limitMs === null ? undefined : seenMs,
+  };
 }
 
 const isOpen = (alert: Alert | undefined): boolean => alert !== undefined && alert.phase !== 'over' && !alert.end;

@@ -3,12 +3,14 @@ import type { MetricValue } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { type Input, readsField } from '../core/index.ts';
 
-export const REPLAY_MAX = { devices: 20, samples: 200_000 };
+const REPLAY_MAX = { devices: 20, samples: 200_000 };
 
 export interface SampleOptions {
   directory: { names(): string[]; entry(device: string): DeviceEntry | undefined };
   source: Pick<Source, 'fields' | 'rows'>;
   toMs: number;
+  devicesMax?: number;
+  isCancelled?: () => boolean;
 }
 
 type Sample = { device: string; metric: string; atMs: number; value: MetricValue | null };
@@ -17,19 +19,19 @@ type Sample = { device: string; metric: string; atMs: number; value: MetricValue
 export async function storedSamples(
   inputsOf: (device: string) => Input[],
   fromMs: number,
-  { directory, source, toMs }: SampleOptions,
+  { directory, source, toMs, devicesMax = REPLAY_MAX.devices, isCancelled }: SampleOptions,
   refuse: (reason: string) => never,
 ) {
   const [entries, samples] = [new Map<string, DeviceEntry>(), [] as Sample[]];
   for (const device of directory.names()) {
     const inputs = inputsOf(device);
     const entry = inputs.length > 0 && directory.entry(device);
-    if (!entry) continue;
+    if (!entry || isCancelled?.()) continue;
     const metrics = Object.keys(entry.metrics).filter((name) => inputs.some((input) => readsField(input, name, entry)));
     if (metrics.length === 0) continue;
     // Availability is not stored. A device that reports it is assumed to have been online.
     entries.set(device, { ...entry, availability: entry.availability && 'online' });
-    if (entries.size > REPLAY_MAX.devices) refuse(`It reads over ${REPLAY_MAX.devices} sensors.`);
+    if (entries.size > devicesMax) refuse(`It reads over ${devicesMax} sensors.`);
     for (const field of (await source.fields(device)).keys()) {
       const metric = metrics.find((name) => field === name || field === `${name}_text`);
       if (metric === undefined) continue;
@@ -41,5 +43,5 @@ export async function storedSamples(
       }
     }
   }
-  return { entries, samples: samples.sort((a, b) => b.atMs - a.atMs) };
+  return { entries, samples: samples.sort((a, b) => a.atMs - b.atMs).reverse() };
 }

@@ -9,7 +9,7 @@ import { isExpired, isStillFiring, RETRY_FOR_MS } from '../outbox/expiry.ts';
 import type { OutboxMirror } from '../outbox/mirror.ts';
 import { type EventRecord, type Head, inCommits, put, type Target } from '../records.ts';
 import type { Part, Source, View } from '../source.ts';
-import { Groups } from './groups.ts';
+import { Groups, sharesMessageWith } from './groups.ts';
 import type { Targets } from './targets.ts';
 
 const BACKOFF = { firstMs: 1_000, lastMs: 60_000 };
@@ -124,7 +124,7 @@ export class Dispatcher {
   /** The deliveries that share a person's next message with `first`, including it. None while it has to wait. */
   #collect(first: Delivery, outage: Delivery[], view: View): Delivery[] {
     const { mirror, clock } = this.#options;
-    const [route, { kind }] = [routeOf(first), first.part as Part];
+    const [route, isAlike] = [routeOf(first), sharesMessageWith(first.part as Part)];
     if (!this.#groups.isReleased(route, first.event.sequence)) {
       const dueMs = this.#groups.dueMs(route, first.part as Part);
       if (dueMs > clock.monotonicMs()) {
@@ -143,13 +143,7 @@ export class Dispatcher {
         return [];
       }
     };
-    // A change must not overtake an earlier one of the same device.
-    const passed = new Set<string>();
-    const alike = later.flatMap(seen).filter(({ part }) => {
-      if (part === undefined || (part.kind === kind && !part.devices.some((device) => passed.has(device)))) return true;
-      for (const device of part.devices) passed.add(device);
-      return false;
-    });
+    const alike = later.flatMap(seen).filter(({ part }) => part === undefined || isAlike(part));
     return [first, ...alike, ...outage.flatMap(seen).filter(({ part }) => !part || part.kind)].map((each) =>
       each.part?.isOutdated ? Object.assign(each, { part: undefined }) : each,
     );

@@ -21,12 +21,22 @@ interface Sent {
   dueSequence: number;
 }
 
+/** A filter for the waiting parts, in their order. A change must not overtake an earlier one of the same device. */
+export function sharesMessageWith({ kind }: Pick<Part, 'kind'>): (part: Pick<Part, 'kind' | 'devices'>) => boolean {
+  const passed = new Set<string>();
+  return (part) => {
+    if (part.kind === kind && !part.devices.some((device) => passed.has(device))) return true;
+    for (const device of part.devices) passed.add(device);
+    return false;
+  };
+}
+
 /** In each method, `route` identifies a rule and a recipient, and `nowMs` is monotonic. */
 export class Groups {
   readonly #routes = new Map<string, Sent>();
 
   /** When a part is due at the latest. */
-  dueMs(route: string, { locations }: Part): number {
+  dueMs(route: string, { locations }: Pick<Part, 'locations'>): number {
     const { locations: sent, last } = this.#routes.get(route) ?? {};
     let dueMs = Number.POSITIVE_INFINITY;
     for (const [location, { hasOthers }] of locations ?? []) {
@@ -46,7 +56,7 @@ export class Groups {
     return sequence <= (this.#routes.get(route)?.dueSequence ?? 0);
   }
 
-  noteSent(route: string, parts: readonly Part[], nowMs: number): void {
+  noteSent(route: string, parts: readonly Pick<Part, 'locations'>[], nowMs: number): void {
     const [sent, locations] = [this.#of(route), new Map(parts.flatMap((part) => [...(part.locations ?? [])]))];
     for (const [location, { isFiring }] of locations)
       if (isFiring) sent.locations.set(location, nowMs);

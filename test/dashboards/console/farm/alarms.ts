@@ -95,7 +95,7 @@ export default (farm: Farm): void => {
       await page.getByRole('dialog', { name: 'Your phone' }).waitFor();
       await page.keyboard.press('Escape');
       await page.getByText(/stops reporting for 5 min\.$/).waitFor();
-      await page.getByText('In the last 7 days it would').waitFor();
+      await page.getByText('In the last 30 days it would').waitFor();
     });
 
     it('notifies the people responsible for a device, and silences a location', async () => {

@@ -4,6 +4,7 @@ import { gunzipSync } from 'node:zlib';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { stubHttp } from '../../../support/stub-http.ts';
 import { Site } from './site.ts';
+import { expectSameAlarms, liveAndTried } from './trial.ts';
 
 /* Replays recordings of real sensors: gzipped JSON, `{ "sensor": [[unixSeconds, { "temperature": 21.5 }], …] }`. */
 
@@ -83,3 +84,38 @@ it.each(FILES)('reports every silence of 4 hours in %s, in few messages', async 
   // The shared outage and its end, and four other silences of 4 hours.
   expect(night.length).toBeLessThanOrEqual(6);
 });
+
+const RULES = [
+  ['a limit', (limit: number) => ({ when: `any temperature > ${limit}` })],
+  ['a duration', (limit: number) => ({ when: `temperature > ${limit}`, forMs: 25 * MINUTE })],
+] as const;
+
+it.each(FILES.flatMap((file) => RULES.map(([name, ruleOf]) => ({ file, name, ruleOf }))))(
+  'a trial of $name on $file gives the alarms that the rule gives live',
+  async ({ file, ruleOf }) => {
+    const all = Object.entries<[number, { temperature?: number }][]>(
+      JSON.parse(gunzipSync(readFileSync(join(FOLDER, file))).toString()),
+    )
+      .flatMap(([device, rows]) => rows.map(([atS, { temperature }]) => ({ device, atS, temperature })))
+      .filter(({ temperature }) => temperature !== undefined)
+      .sort((a, b) => a.atS - b.atS);
+    const readings = all
+      .map(({ device, atS, temperature }) => ({ device, atMs: (atS - all[0].atS) * 1_000, values: { temperature } }))
+      .filter(({ atMs }) => atMs < 29 * DAY);
+    const limit = readings.map(({ values }) => values.temperature).sort((a, b) => a - b)[
+      Math.floor(0.85 * readings.length)
+    ];
+    const site = await Site.start(['gateway-1']);
+    onTestFinished(() => site.stop());
+    site.store.stop();
+    const both = await liveAndTried(site, ruleOf(limit), readings, [500, 500, 2 * MINUTE]);
+    const { live, trial } = both;
+    console.info(
+      `${file}: ${live.alarms.length} alarms and ${live.messages} messages live, ${trial.firings} and ${trial.messages} tried`,
+    );
+    expect(live.alarms.length).toBeGreaterThan(5);
+    expectSameAlarms(both, 5 * MINUTE);
+    // The live site runs in coarse steps here, which joins a few messages that would be apart.
+    expect(Math.abs(trial.messages - live.messages)).toBeLessThanOrEqual(0.1 * live.messages);
+  },
+);

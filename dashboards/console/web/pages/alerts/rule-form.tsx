@@ -1,5 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
-import { ALERTS } from '../../../../../core/operations/alerts.ts';
+import { ALERTS, type AlertPreviewRequest } from '../../../../../core/operations/alerts.ts';
 import type { ALERT_CONDITIONS, AlertRule } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import { selectionText, silentForMs } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { selects } from '../../../../../core/protocol/devices/selector.ts';
@@ -17,7 +17,7 @@ import { unitSystem } from '../../units.ts';
 import { useHasSites } from '../chosen-site/chooser.tsx';
 import { ContactDialog } from './contact-dialog.tsx';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
-import { LastWeek } from './last-week.tsx';
+import { LastMonth } from './last-month.tsx';
 import { AddPicker, Checklist, ConditionField } from './pickers.tsx';
 import { usePolicy } from './policy.tsx';
 import { DURATIONS, Sentence } from './sentence.tsx';
@@ -154,8 +154,11 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     };
   };
   let draft: ReturnType<typeof condition> | undefined;
+  let reminding: Pick<AlertPreviewRequest, 'severity' | 'repeatMs'> | undefined;
   try {
     draft = condition();
+    const { severity, repeatMs } = policy.read();
+    reminding = { severity, repeatMs };
   } catch {
     // An invalid form has no preview. Its error is shown when the user saves.
   }
@@ -252,7 +255,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
             </b>
           )}
           <div role="status">
-            <LastWeek body={draft?.when ? { ...draft, locations } : undefined} />
+            <LastMonth body={draft?.when ? { ...draft, ...reminding, locations } : undefined} nameOf={nameOf} />
           </div>
         </div>
       )}
