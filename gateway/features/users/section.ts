@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { changedRecord, mergeGrants, validGrants, validPassword } from '../../../core/auth/index.ts';
+import { changedRecord, mergeGrants, validGrants, validPassword, validPrefixes } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import type { AccountEditor } from '../../../core/site/accounts/index.ts';
@@ -15,7 +15,8 @@ const schema = z.strictObject({
 type User = z.output<typeof schema>;
 
 const withLists = (acl: object = {}): User['acl'] => {
-  const lists = Object.entries(acl).filter(([, list]) => list?.length > 0);
+  // An empty list of prefixes still confines its user.
+  const lists = Object.entries(acl).filter(([key, list]) => (key === 'prefixes' ? list : list?.length > 0));
   return lists[0] && Object.fromEntries(lists);
 };
 
@@ -41,8 +42,10 @@ export const usersSection = (
       const acl = validGrants(user.acl ?? {});
       if (username === plan.user && (role !== 'operator' || acl.deny.length > 0))
         throw new LatticeError('REFUSED_FOR_SAFETY', `This would take away your own access, as ${username}.`);
-      changedRecord(username, undefined, { role, scope, acl, isRemoved: false, updatedMs: 0 });
-      const same = { ...user, acl: withLists(acl), bridge: user.bridge || undefined };
+      const granted = validPrefixes(user.acl?.prefixes ?? (known?.acl?.prefixes && []));
+      const prefixes = granted.prefixes?.filter((each) => !known?.acl?.prefixes?.includes(each));
+      changedRecord(username, undefined, { role, scope, acl: { ...acl, prefixes }, isRemoved: false, updatedMs: 0 });
+      const same = { ...user, acl: withLists({ ...acl, ...granted }), bridge: user.bridge || undefined };
       if (known) return same;
       await withUsers(async (editor) => assertNew(editor, user), username);
       if (initialPassword === undefined)
@@ -51,10 +54,13 @@ export const usersSection = (
     },
     async write({ username, initialPassword: password, bridge, ...user }, call, known) {
       const [{ role, scope }, params, acl] = [user, { username }, mergeGrants(user.acl ?? {})];
-      if (!known) return call(USERS.add, { body: { username, role, scope, acl, bridge, password } });
+      const all = { ...acl, prefixes: user.acl?.prefixes };
+      if (!known) return call(USERS.add, { body: { username, role, scope, acl: all, bridge, password } });
+      const takesPrefixes = known.role === 'reader' || known.role === 'staff';
       // The ACL comes first, so that a wider role never has the former one's denials missing.
-      await call(USERS.acl, { params, body: { ...acl, revoke: [], clear: true } });
-      return call(USERS.set, { params, body: { role, scope, bridge: bridge === known.bridge ? undefined : !!bridge } });
+      await call(USERS.acl, { params, body: { ...(takesPrefixes ? all : acl), revoke: [], clear: true } });
+      await call(USERS.set, { params, body: { role, scope, bridge: bridge === known.bridge ? undefined : !!bridge } });
+      return !takesPrefixes && all.prefixes && call(USERS.acl, { params, body: all });
     },
     remove: ({ username }, call) => call(USERS.remove, { params: { username } }),
     // Grafana and the site's own commands log in as `reader`.
