@@ -1,5 +1,5 @@
 import { codeOf, LatticeError } from '../../core/base/errors/index.ts';
-import { type HeldLock, Lock, lockPrefix } from '../../core/coordination/lock.ts';
+import { type HeldLock, Lock } from '../../core/coordination/lock.ts';
 import { type RecipeDeps, retrying } from '../../core/coordination/retry.ts';
 import { Session } from '../../core/coordination/session.ts';
 import type { Coordinator } from '../../core/coordination/types.ts';
@@ -12,7 +12,7 @@ export interface LockOptions {
   timeoutMs?: number | undefined;
   /** Cancels the wait, which then rejects with the signal's reason. */
   signal?: AbortSignal | undefined;
-  /** What `site.holder` reports to others, such as a host name. Default: the username. */
+  /** A label such as a host name, which `lattice kv get locks/ --prefix` shows. Default: the username. */
   owner?: string | undefined;
 }
 
@@ -35,8 +35,6 @@ export interface Locks {
   lock(name: string, options?: LockOptions): Promise<Held>;
   /** Resolves once this replica leads. The leader is the holder of the lock of that name. */
   elect(name: string, options?: LockOptions): Promise<Held>;
-  /** Who holds a lock or leads now. */
-  holder(name: string): Promise<{ owner: string; fencingToken: number } | undefined>;
 }
 
 export function locksOf(link: Link, coordinator: Coordinator, deps: RecipeDeps): Locks {
@@ -72,15 +70,7 @@ export function locksOf(link: Link, coordinator: Coordinator, deps: RecipeDeps):
       timer?.cancel();
     }
   }
-  return {
-    lock,
-    elect: lock,
-    async holder(name) {
-      const { keyValues } = await coordinator.range({ prefix: lockPrefix(name) });
-      const [first] = keyValues.sort((one, other) => one.createRevision - other.createRevision);
-      return first && { owner: first.value, fencingToken: first.createRevision };
-    },
-  };
+  return { lock, elect: lock };
 }
 
 function heldOf({ key, fencingToken, lost, isHeld }: HeldLock, session: Session, withdraw: () => void): Held {

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -8,6 +8,7 @@ import { openSite as openCommands } from '../../../cli/clients/site.ts';
 import { COORDINATION } from '../../../core/operations/coordination.ts';
 import { STATE } from '../../../core/operations/state.ts';
 import { openSite } from '../../../library/site/index.ts';
+import { scratchFolder } from '../../core/base/wal/support.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FaultProxy } from '../../support/fault-proxy.ts';
 import { TestSite } from '../../support/in-process/index.ts';
@@ -96,7 +97,7 @@ describe('the KV store', () => {
 describe('a lock', () => {
   it('has one holder at a time, with rising tokens, and fences writes', async () => {
     const first = await backend.lock('orchard/job', { owner: 'ann' });
-    expect(await backend.holder('orchard/job')).toEqual({ owner: 'ann', fencingToken: first.fencingToken });
+    expect(await backend.kv.get(first.key)).toMatchObject({ value: 'ann', revision: first.fencingToken });
     await expect(operator.lock('orchard/job', { timeoutMs: 200 })).rejects.toEqual(coded('LOCK_TIMEOUT'));
     const waiting = backend.lock('orchard/job');
     await backend.kv.put('orchard/fenced', 'ann', { lock: first });
@@ -107,7 +108,7 @@ describe('a lock', () => {
       expect([first.signal.reason, second.isHeld()]).toEqual([coded('LOCK_LOST'), true]);
       await expect(backend.kv.put('orchard/fenced', 'late', { lock: first })).rejects.toEqual(coded('LOCK_LOST'));
     }
-    expect(await backend.holder('orchard/job')).toBeUndefined();
+    expect(await backend.kv.get((await waiting).key)).toBeUndefined();
   });
 
   it('is released, and no longer awaited, when its client closes', async () => {
@@ -289,6 +290,19 @@ describe('a prefix', () => {
     await eventually(() => expect(client.kv.get('a/x')).rejects.toEqual(denied));
   });
 
+  it('is declared in a site file, and stays a limit when the file drops it', async () => {
+    const file = join(mesh.node.dataDir, 'users.yaml');
+    const apply = async (fields: string) => {
+      writeFileSync(file, `users: [{ username: declared, ${fields} }]`);
+      await mesh.node.cli('apply --yes', file);
+      return (await mesh.node.json('user acl declared')).acl.prefixes;
+    };
+    expect(await apply('role: operator')).toBeUndefined();
+    expect(await apply('acl: { prefixes: [a/] }')).toEqual(['a/']);
+    expect(await apply('acl: { prefixes: [b/] }')).toEqual(['b/']);
+    expect(await apply('role: reader')).toEqual([]);
+  });
+
   it('is needed for every change, and only a reader or staff of its own can have one', async () => {
     const reader = await opened(await addUser('plain'));
     expect(await reader.state.counter('orchard/unused').value()).toBe(0);
@@ -320,4 +334,22 @@ it('runs the examples', async () => {
   );
   expect(stdout).toMatch(/Z ± .* ms/);
   expect(stdout).toContain("Set(1) { 'hive-7' } { born: 2025 }\nvisits 1\nvisits 2\nvisits 3\n");
+});
+
+it('restores keys, shared state and prefixes from a backup, but no lock', async () => {
+  const [{ node }, path] = [mesh, join(await scratchFolder(), 'backup')];
+  await backend.kv.put('orchard/saved', 'yes');
+  await backend.state.counter('orchard/saved').add(3);
+  const before = await backend.lock('orchard/saved');
+  await node.cli('backup', path);
+  await before.release();
+  await node.interrupt();
+  rmSync(node.dataDir, { recursive: true });
+  await node.cli('restore', path);
+  await node.up();
+  expect((await backend.kv.get('orchard/saved'))?.value).toBe('yes');
+  expect(await backend.state.counter('orchard/saved').add(1)).toBe(4);
+  await using after = await backend.lock('orchard/saved');
+  expect(after.fencingToken).toBeGreaterThan(before.fencingToken);
+  await expect(backend.kv.get('other/x')).rejects.toEqual(coded('PREFIX_NOT_GRANTED'));
 });
