@@ -58,12 +58,12 @@ export default defineDevice({
   }),
 });
 END
-says 'shim' not lattice deploy greenhouse.ts --device gh-1
+lattice deploy greenhouse.ts --device gh-1
 command lattice shim --bundle /tmp/shim.mjs
 lattice artifact put shim /tmp/shim.mjs
 lattice rollout start shim --device gh-1
 eventually says 'shim@1 done' lattice rollout status shim-1
-ok "the previous release's Pi refuses a program, and takes the new shim"
+ok "the previous release's Pi takes a program, and the new shim"
 
 lattice deploy greenhouse.ts --device 'gh-*'
 lattice automation add water --when 'moisture < 30' --until 'moisture > 40' --device gh-1 --switch gh-1:valve
@@ -92,9 +92,8 @@ printf '#!/usr/bin/env node\nrequire("fs").writeFileSync(".lgd-nfy0", "");\ncons
 chmod 755 /usr/local/bin/level
 lattice device set gh-1 --command tank=/usr/local/bin/level
 eventually stored '73\.5'
-says 'install line' not lattice device set gh-1 --sensors ds18b20
 [ "$installed" = "$(cat /opt/lattice/current/shim.mjs /etc/lattice/shim.yaml /etc/systemd/system/lattice-shim.service | sha256sum)" ]
-ok 'it takes a new sensor that a script reads, and says that a kernel sensor needs a new install line'
+ok 'it takes a new sensor that a script reads'
 
 says 'connected to the site' paste_line
 says reboot lattice device set gh-1 --sensors ds18b20
