@@ -126,7 +126,7 @@ export interface SubscribeOptions extends Login {
   site?: string | undefined;
   /** Default: every device that the account may read. */
   devices?: readonly string[] | undefined;
-  /** Names a persistent session, in which the site queues readings while this subscriber is offline or stopped. */
+  /** Names a persistent session, in which the site queues readings while this subscriber is offline. Its queue is limited, and a `warning` reports what it misses. To get every reading, use `site.consume`. */
   session?: string | undefined;
 }
 

@@ -44,8 +44,8 @@ export class ConnectionState {
   emit<Name extends keyof Events>(event: Name, argument: Name extends 'online' ? string : LatticeError): void {
     const deliver = (): void => {
       const isHeard = this.#emitter.emit(event, argument);
-      // An exception in the user's own code must not go unnoticed.
-      if (!isHeard && typeof argument !== 'string' && argument.code === 'DEVICE_CODE_FAILED')
+      // An exception in the user's own code, or readings that a session has missed, must not go unnoticed.
+      if (!isHeard && typeof argument !== 'string' && /^(DEVICE_CODE_FAILED|SESSION)/.test(argument.code))
         process.emitWarning(argument.message, { code: argument.code });
     };
     void this.#returned.promise.then(() => setImmediate(deliver));

@@ -3,7 +3,7 @@ import { LatticeError } from '../core/base/errors/index.ts';
 import { systemRandom } from '../core/base/random/index.ts';
 import { systemClock as clock, repeat } from '../core/base/time/index.ts';
 import { brokerClient, type ConnectionEnd, connectError, isTurnedAway, Roaming } from '../core/device/link/index.ts';
-import { BROKERS_TOPIC, isStreamTopic, streamTopic } from '../core/protocol/index.ts';
+import { BROKERS_TOPIC, isStreamTopic, MISSED_TOPIC, type Missed, streamTopic } from '../core/protocol/index.ts';
 import type { Reading, SubscribeOptions, Subscription, Values } from './api.d.ts';
 import { ConnectionState } from './connection.ts';
 import { checkOptions, SUBSCRIBE_OPTIONS } from './options.ts';
@@ -54,6 +54,10 @@ export async function subscribe(options: SubscribeOptions): Promise<Subscription
       });
       client.handleMessage = ({ topic, payload }, acknowledge) => {
         if (topic === BROKERS_TOPIC) roaming.takeList(payload as Buffer);
+        if (topic === MISSED_TOPIC) {
+          const { code, message } = JSON.parse(String(payload)) as Missed;
+          state.emit('warning', new LatticeError(code, message));
+        }
         const reading = isStreamTopic(topic) ? streamedReading(topic, payload) : undefined;
         // A persistent session keeps the subscriptions of earlier runs too.
         if (!reading || (site ?? reading.site) !== reading.site || devices?.includes(reading.device) === false)
@@ -80,6 +84,7 @@ export async function subscribe(options: SubscribeOptions): Promise<Subscription
           reason = new LatticeError('AUTH_FAILED', `The account may not read ${filters.join(', ')}.`, { remedy });
           client.end(true);
         });
+        if (session !== undefined) client.subscribe(MISSED_TOPIC, () => {});
       });
       client.on('error', (error) => {
         reason = connectError(error, broker, { cert: tls?.cert });

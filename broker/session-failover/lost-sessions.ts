@@ -35,6 +35,7 @@ export class LostSessions {
   readonly #keysAtStart: Set<string>;
   readonly #orphanedSinceMs = new Map<string, number>();
   #removed: readonly string[] = [];
+  onLost: (key: string) => void = () => {};
   /** By `broker/incarnation`. */
   readonly lists: Notes<z.infer<typeof listSchema>>;
 
@@ -84,6 +85,7 @@ export class LostSessions {
       const names = gone.map((key) => `${JSON.stringify(clientIdOf(key))} of ${accountOf(key)}`).join(', ');
       const more = count > listed.length ? ` and ${count - listed.length} more` : '';
       const lost = `Persistent sessions were lost with the data of ${broker}: ${names}${more}. Their queued messages are gone, and the clients must subscribe again.`;
+      for (const key of gone) this.onLost(key);
       if (gone.length > 0) {
         log.error({ code: 'SESSIONS_LOST', broker }, lost);
         await recordDamage(config.dataDir, { code: 'SESSIONS_LOST', file: '', lost });

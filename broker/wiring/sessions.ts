@@ -1,7 +1,7 @@
 import type { Balancer } from '../load-balancing/index.ts';
 import type { FastPath } from '../mqtt/fast-path/fast-path.ts';
 import { type Ingress, MqttServer, OfflineSessions, Roaming } from '../mqtt/server/index.ts';
-import { LostSessions, Rejoin } from '../session-failover/index.ts';
+import { LostSessions, MissedReadings, Rejoin } from '../session-failover/index.ts';
 import type { Feed } from './feed.ts';
 import type { Links } from './links.ts';
 import { fireOrphanedWills, fireWill } from './orphaned-wills.ts';
@@ -37,6 +37,8 @@ export function createSessions(context: BrokerContext, options: SessionsOptions)
   const roaming = new Roaming({ ...shared, ...config.sessions, incarnation: () => port.incarnation, isDraining });
   federation.onReachableChanged(() => context.stopped.aborted || ingress.stamps.start());
   const lostSessions = new LostSessions({ ...shared, graceMs: replication === undefined ? 0 : ADOPTION_MS_MAX });
+  const missed = new MissedReadings(shared, lostSessions);
+  offline.onDiscarding = (session) => missed.discarding(session);
   const server = new MqttServer({
     ...shared,
     intake: feed.intake,
@@ -56,6 +58,7 @@ export function createSessions(context: BrokerContext, options: SessionsOptions)
     server,
     lostSessions,
     async start() {
+      missed.start();
       await server.start();
       offline.start();
       const wills = { store, ingress, offline, policy: { ...config, directory } };
@@ -66,13 +69,14 @@ export function createSessions(context: BrokerContext, options: SessionsOptions)
       );
       await fireOrphanedWills(wills);
     },
-    health: () => ({ connections: server.connections, subscriptions: server.subscriptions }),
+    health: () => ({ connections: server.connections, subscriptions: server.subscriptions, problems: missed.check() }),
     tick: () => lostSessions.check(),
     async sweep() {
       roaming.sweep();
       await offline.sweep().catch((error) => log.warn({ error }, 'session expiry failed; retrying in a minute'));
     },
     halt() {
+      missed.check();
       roaming.stop();
       ingress.stamps.stop();
       offline.stop();

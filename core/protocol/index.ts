@@ -154,6 +154,8 @@ export {
   isStreamFilter,
   isStreamTopic,
   isVia,
+  MISSED_TOPIC,
+  type Missed,
   originalTopic,
   STREAM_ROOT,
   type StreamVia,

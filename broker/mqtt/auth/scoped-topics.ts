@@ -6,13 +6,14 @@ import {
   HOME_ASSISTANT_STATUS_TOPIC,
   isStreamTopic,
   MESH_ROOT,
+  MISSED_TOPIC,
   originalTopic,
   parseMeshTopic,
   streamTopic,
   TOPIC_KINDS,
 } from '../../../core/protocol/index.ts';
 
-const OPEN = [BROKERS_TOPIC, HOME_ASSISTANT_STATUS_TOPIC];
+const OPEN = [BROKERS_TOPIC, MISSED_TOPIC, HOME_ASSISTANT_STATUS_TOPIC];
 /**
  * The topic kinds whose messages concern one device only, and which the HTTP API shows such a user too. Shadows follow its rule. Other
  * kinds belong to brokers and gateways, and may mention any device.

@@ -146,9 +146,11 @@ export class ConnectHandler {
     await Promise.all([evicted, ...commits, expected]).finally(() => this.#creating.delete(clientId));
   }
 
-  async #evict({ clientId, username, queue }: Session, address: string): Promise<void> {
+  async #evict(session: Session, address: string): Promise<void> {
+    const { clientId, username, queue } = session;
     const { offline, counters, log } = this.#options;
     const dropped = queue.size;
+    offline.onDiscarding(session);
     await offline.end(clientId);
     counters.evicted.sessions += 1;
     counters.evicted.messages += dropped;

@@ -1,4 +1,4 @@
-import { filterMatches, isStreamTopic } from '../../../core/protocol/index.ts';
+import { filterMatches, isStreamTopic, MISSED_TOPIC } from '../../../core/protocol/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
   type Applied,
@@ -38,6 +38,8 @@ export interface SessionConsumer {
   readonly awaitsSync?: boolean;
   /** Resends in-flight messages that migrated with the session. */
   resume?(deliveries: readonly Delivery[]): void;
+  /** Sends a QoS 0 message ahead of the queue, where it could be dropped. */
+  notify?(message: Message): void;
   /** Queues messages until the returned function is called. */
   pause?(): () => void;
   stop(): void;
@@ -81,6 +83,8 @@ export class MessageRouter {
   onOrphaned: (message: Message, filter: string) => void = () => {};
   /** Whether a peer's QoS 0 message may be from before the client's connection, and so may have reached the client on another broker. */
   mayBeRepeat: (session: Session, origin: string) => boolean = () => false;
+  /** Called when a client connects with a subscription to MISSED_TOPIC, or adds one. */
+  onListening: (session: Session) => void = () => {};
   onDetached: (session: Session, isPersistent: boolean) => void = () => {};
   onDropped: (session: Session, count: number) => void = () => {};
 
@@ -113,6 +117,7 @@ export class MessageRouter {
     this.#refreshShares(sender.session);
     // Invalidate cached routes only for a session with subscriptions, so that publish-only devices do not clear the cache.
     if (sender.session.subscriptions.size > 0) this.#connects += 1;
+    if (sender.session.subscriptions.has(MISSED_TOPIC)) this.onListening(sender.session);
   }
 
   senderOf(session: Session): SessionConsumer | undefined {
@@ -209,6 +214,7 @@ export class MessageRouter {
       this.offer(sender, retainedMessage(retained, -1, filter), topic, sentQos, false);
     }
     if (!filter.startsWith('$')) return;
+    if (filter === MISSED_TOPIC) this.onListening(sender.session);
     for (const [topic, payload] of this.#system) {
       if (!filterMatches(filter, topic)) continue;
       this.offer(sender, { position: -1, topic, payload, qos: 0, retain: true, marks: { filter } }, topic, 0, false);

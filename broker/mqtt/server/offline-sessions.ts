@@ -43,6 +43,8 @@ export class OfflineSessions {
   #isStopped = false;
   /** Holds due wills until it is known that their clients have not connected to another broker. */
   heldWills: { hold(will: DueWill, afterMs?: number): boolean; reconnected(clientId: string): void } | undefined;
+  /** Called before a session is discarded at a limit of the broker, rather than at its client's wish. */
+  onDiscarding: (session: Session) => void = () => {};
   /** Whether a session's messages are being fetched from another broker. */
   isArriving: (session: Session) => boolean = ({ move }) => move !== undefined;
 
@@ -203,7 +205,10 @@ export class OfflineSessions {
     else this.#expiries.set(clientId, this.#setTimer(delayMs, expire));
   }
 
-  #expire({ clientId }: Session): Promise<void> {
+  #expire(session: Session): Promise<void> {
+    const { clientId, expiry } = session;
+    if (expiry === undefined || expiry.intervalS >= this.grantExpiry(Number.POSITIVE_INFINITY))
+      this.onDiscarding(session);
     this.#options.log.info({ clientId }, 'persistent session expired');
     return this.end(clientId);
   }

@@ -37,6 +37,8 @@ export interface SessionSenderOptions extends PublishEncoderOptions {
 
 /** An empty set shared by all senders; never add to it. */
 const NO_DELIVERIES = new Set<Delivery>();
+const NO_NOTICES: readonly Message[] = [];
+const NOTICES_MAX = 100;
 const PUBLISH_QOS_0 = 0x30;
 const PUBLISH_QOS_1 = 0x32;
 
@@ -54,6 +56,7 @@ export class SessionSender {
   /** In flight at the last disconnect, to be resent (MQTT 3.1.1, 4.4). */
   #toResend = NO_DELIVERIES;
   readonly #encoder: PublishEncoder;
+  #notices: Message[] | undefined;
   #pauses = 0;
   #isRunning = false;
   #drainTimer: Timer | undefined;
@@ -150,9 +153,16 @@ export class SessionSender {
     return true;
   }
 
+  notify(message: Message): void {
+    this.#notices = [...(this.#notices ?? []).slice(-NOTICES_MAX), message];
+    this.wake();
+  }
+
   wake(): void {
     const { queue } = this.session;
     while (this.#isRunning && this.#pauses === 0 && !this.isBlocked()) {
+      for (const notice of this.#notices ?? NO_NOTICES) this.#sendBare(notice, notice.topic, 0);
+      this.#notices = undefined;
       if (this.#toResend.size > 0) {
         if (this.#resendNext()) continue;
         return;

@@ -267,7 +267,12 @@ export const ERROR_CODES = {
   },
   SESSION_QUEUE_FULL: {
     what: "A session's queue is full; its oldest messages were dropped and counted.",
-    remedy: 'Reconnect the client, or raise limits.sessionQueueMessagesMax.',
+    remedy:
+      'To get every reading, use `site.consume`. Otherwise reconnect the client, or raise limits.sessionQueueMessagesMax.',
+  },
+  SESSION_INCOMPLETE: {
+    what: "A part of a session's queue is on a node that is down. Those readings arrive when it returns.",
+    remedy: 'Start that node. To get every reading from any node, use `site.consume`.',
   },
   CLIENT_SLOW: {
     what: 'A slow consumer stopped reading and was disconnected.',

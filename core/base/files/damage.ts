@@ -17,16 +17,23 @@ export interface Damage {
   file: string;
   /** A sentence that describes the loss. */
   lost: string;
+  /** For a loss that grows: its notice replaces an earlier one with this id. */
+  id?: string;
 }
 
 const FILE = 'damage.json';
 /** The most damage notices kept. Further ones are dropped, since the process is already reported as damaged. */
 const NOTICES_MAX = 20;
-const noticeSchema = z.object({ code: z.string(), file: z.string(), lost: z.string() });
+const noticeSchema = z.object({ code: z.string(), file: z.string(), lost: z.string(), id: z.string().exactOptional() });
 const fileSchema = z.object({ notices: z.array(noticeSchema).min(1) });
 type Notice = z.infer<typeof noticeSchema>;
 
-type DamageProblem = { code: string; reason: string; subject: Omit<Notice, 'code'>; values?: { aspect: 'loss' } };
+type DamageProblem = {
+  code: string;
+  reason: string;
+  subject: Omit<Notice, 'code' | 'id'>;
+  values?: { aspect: 'loss' };
+};
 
 const UNREADABLE: Notice = { code: 'DATA_DAMAGED', file: FILE, lost: 'The record of an earlier loss is unreadable.' };
 
@@ -45,10 +52,10 @@ export function recordDamage(dataDir: string, damage: Damage): Promise<void> {
 export function damageProblems(dataDir: string): DamageProblem[] {
   const folder = resolve(dataDir);
   if (unsaved.has(folder)) void save(folder);
-  return noticesOf(folder).map(({ code, file, lost }) => ({
+  return noticesOf(folder).map(({ code, file, lost, id }) => ({
     code,
     reason: `${file && `${file} was damaged. `}${lost.replace(/\.?$/, '.')} To accept the loss, run on that node: lattice gap ack damage`,
-    subject: { file, lost },
+    subject: { file, lost: id ?? lost },
     ...(file === '' && { values: { aspect: 'loss' } }),
   }));
 }
@@ -86,6 +93,8 @@ function savedNotices(path: string): Notice[] {
 }
 
 function distinct(notices: readonly Notice[]): Notice[] {
-  const byText = new Map(notices.map(({ code, file, lost }) => [`${file}\n${lost}`, { code, file, lost }]));
+  const byText = new Map(
+    notices.map(({ code, file, lost, id }) => [`${file}\n${id ?? lost}`, { code, file, lost, ...(id && { id }) }]),
+  );
   return [...byText.values()].slice(0, NOTICES_MAX);
 }

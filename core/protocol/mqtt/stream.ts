@@ -2,6 +2,13 @@ import { MESH_ROOT } from '../topics.ts';
 
 /** The readings stream: gateways publish every stored reading on `$readings/{site}/{device}`, as flat JSON at QoS 1. */
 export const STREAM_ROOT = '$readings';
+/** On this topic, a broker tells a persistent subscriber of the stream which readings it does not get. */
+export const MISSED_TOPIC = '$SYS/lattice/missed';
+export type Missed = {
+  code: 'SESSION_QUEUE_FULL' | 'SESSIONS_LOST' | 'SESSION_INCOMPLETE';
+  message: string;
+  count?: number;
+};
 const SHARE_PREFIX = /^\$share\/[^/]+\//;
 const STREAMED_NAMES_MAX = 64;
 

@@ -136,6 +136,10 @@ export const OTHERS: Record<string, Topic> = {
     'The brokers of the site, for failover. Sent on subscription and on change.',
     'Broker list',
   ],
+  '$SYS/lattice/missed': [
+    'broker',
+    'For a persistent subscriber of `$readings` that subscribes to exactly this topic: the readings that it misses, as JSON with `code`, `message` and, for dropped ones, `count`.',
+  ],
   '$SYS/lattice/switches': [
     'broker',
     'Internal. Automations subscribe to it to list their switches, which an unavailable broker then keeps connected.',
