@@ -34,7 +34,7 @@ export interface Batch {
   events: ConsumerEvent[];
   /** Covers this batch and all before it. Save it in the transaction that saves the readings, and pass it to `consume`. */
   position: string;
-  /** Saves the position at the site. Retries through outages; resolves with false if the consumer was ended before that succeeded. */
+  /** Saves the position at the site. Resolves with false if the site is unreachable or has no quorum; the consumer then keeps trying. */
   commit(): Promise<boolean>;
 }
 
@@ -52,6 +52,10 @@ export function consumeWith(link: Link): (name: string, options?: ConsumeOptions
     const from = typeof (options.from ?? '') === 'string' ? options.from?.toString() : new Date(options.from!).toJSON();
     const params = { name };
 
+    const report = (error: unknown): void => {
+      if (FINAL.includes(codeOf(error) ?? '')) throw error;
+      options.onRetry?.(error as Error);
+    };
     /** Resolves with undefined once the consumer has ended. */
     const retried = async <T>(attempt: () => Promise<T>): Promise<T | undefined> => {
       for (let waitMs = RETRY_MS.first; ; waitMs = Math.min(2 * waitMs, RETRY_MS.last)) {
@@ -59,8 +63,7 @@ export function consumeWith(link: Link): (name: string, options?: ConsumeOptions
           return await attempt();
         } catch (error) {
           if (signal.aborted) return undefined;
-          if (FINAL.includes(codeOf(error) ?? '')) throw error;
-          options.onRetry?.(error as Error);
+          report(error);
           const pause = AbortSignal.any([signal, AbortSignal.timeout(waitMs)]);
           await new Promise((resolve) => pause.addEventListener('abort', resolve));
         }
@@ -70,12 +73,23 @@ export function consumeWith(link: Link): (name: string, options?: ConsumeOptions
     const opened = await retried(() => link.call(CONSUMERS.open, { params, body: { from }, signal }));
     if (opened === undefined) return;
     let position = options.position ?? opened.position;
-    let committed = position;
-    // The first attempt ignores the signal, so that a loop can end itself and still commit its last batch.
+    let [wanted, committed, isFailing] = [position, position, false];
+    let saving: Promise<unknown> | undefined;
+    // This ignores the signal, so that a loop can end itself and still commit its last batch.
+    const save = async (reached = wanted): Promise<boolean> => {
+      try {
+        await link.call(CONSUMERS.commit, { params, body: { position: reached } });
+        [committed, isFailing] = [reached, false];
+      } catch (error) {
+        if (!signal.aborted) report(error);
+        isFailing = true;
+      }
+      return !isFailing;
+    };
+    // A site without a quorum still has readings, so the loop does not wait for it.
     const commit = async (reached: string): Promise<boolean> => {
-      const isDone = await retried(() => link.call(CONSUMERS.commit, { params, body: { position: reached } }));
-      if (isDone) committed = reached;
-      return isDone !== undefined;
+      wanted = reached;
+      return !isFailing && save();
     };
     const read = async (): Promise<ConsumerBatch> => {
       // Checking a batch against its schema would cost more than reading it.
@@ -88,7 +102,11 @@ export function consumeWith(link: Link): (name: string, options?: ConsumeOptions
       if (series.length + events.length > 0)
         yield { readings: readingsOf(series), events, position, commit: () => commit(reached) };
       // Progress without readings is committed too, or a consumer of a few devices would seem to lag.
-      else if (committed === before && reached !== before) await commit(reached);
+      else if (wanted === before && committed !== reached) await commit(reached);
+      if (isFailing)
+        saving ??= save()
+          .catch(() => {})
+          .finally(() => (saving = undefined));
     }
   };
 }

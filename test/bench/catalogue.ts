@@ -8,6 +8,7 @@ export const BENCHMARKS: Record<string, string> = {
   'console-fleet': 'bytes and load time of Home and Alerts, from 500 to 100,000 devices',
   'device-import': 'CPU of importing 5,000 and 50,000 devices',
   'device-view': 'CPU of `device list` and `device show` with 500 and 50,000 devices, against another checkout',
+  consume: 'a named consumer: catching up against InfluxQL, and live latency against $readings',
   export: 'time and memory of a large export',
   failover: "time from a leader's death to the next write",
   fairness: 'latency of readings and alerts beside a flooding client',

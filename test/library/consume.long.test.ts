@@ -127,8 +127,8 @@ describe('a consumer on one node', () => {
   });
 });
 
-it('continues on another node when its own has stopped [full]', async () => {
-  const site = await TestSite.start({ nodes: 3 });
+it('continues on another node when its own has stopped, without a quorum [full]', async () => {
+  const site = await TestSite.start({ nodes: 2 });
   onTestFinished(() => site.destroy());
   const [one, two] = site.nodes as [TestNode, TestNode];
   const send = async (node: TestNode, from: number) => {
@@ -148,4 +148,5 @@ it('continues on another node when its own has stopped [full]', async () => {
   await two.up();
   await send(two, 18);
   await eventually(() => expect(got()).toEqual(new Set(Array(24).keys())));
+  await eventually(async () => expect(await one.json('consumer list')).toMatchObject([{ lagMs: 0 }]));
 });

@@ -45,7 +45,12 @@ it('counts what a full session drops, shows it after a restart, and tells the su
   await node.interrupt();
   await node.up();
   const back = await listen(node, login);
-  await eventually(() => expect([back.got, back.warnings]).toEqual([[5, 6, 7], [expect.stringMatching(/^SESSION_QUEUE_FULL .* 4 readings/)]]));
+  await eventually(() =>
+    expect([back.got, back.warnings]).toEqual([
+      [5, 6, 7],
+      [expect.stringMatching(/^SESSION_QUEUE_FULL .* 4 readings/)],
+    ]),
+  );
   await back.close();
   expect(await statusOf(node)).toMatchObject(problem);
 

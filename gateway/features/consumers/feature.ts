@@ -15,6 +15,8 @@ import { Readers } from './readers.ts';
 import type { Block } from './round.ts';
 
 const CONSUMERS_MAX = { site: 100, account: 20 };
+const QUICK = { timeoutMs: 2_000 };
+const LOCAL = { consistency: 'serializable' } as const;
 
 const NEEDS = ['broker', 'collections', 'connected', 'devices', 'fleet', 'owns', 'settings'] as const;
 type Given = Needs<(typeof NEEDS)[number]>;
@@ -46,11 +48,10 @@ function usable<T extends { owner: string }>(request: FastifyRequest, name: stri
 function serve(route: Route, site: Given, readers: Readers): void {
   const { clock, config, devices, fleet, settings } = site;
   const records = site.collections.of(CONSUMER_RECORDS);
-  const local = { consistency: 'serializable' } as const;
 
   route(CONSUMERS.list, async (_input, request) => {
-    const own = [...(await records.read({ timeoutMs: 1_000 }).catch(() => records.read(local))).records].filter(
-      ([, one]) => mayUse(request, one),
+    const own = [...(await records.read(QUICK).catch(() => records.read(LOCAL))).records].filter(([, one]) =>
+      mayUse(request, one),
     );
     const lagMsOf = async (position: string, createdAtMs: number): Promise<number> => {
       const { cursors } = decodePosition(position);
@@ -60,7 +61,7 @@ function serve(route: Route, site: Given, readers: Readers): void {
     };
     return Promise.all(
       own.map(async ([name, { owner, position, createdAtMs, committedAtMs }]) => {
-        const lagMs = await lagMsOf(position, committedAtMs ?? createdAtMs).catch(() => undefined);
+        const lagMs = await lagMsOf(position, createdAtMs).catch(() => undefined);
         return { name, owner, committedAtMs, lagMs };
       }),
     );
@@ -68,6 +69,9 @@ function serve(route: Route, site: Given, readers: Readers): void {
 
   route(CONSUMERS.open, async ({ params: { name }, body: { from }, user }, request) => {
     void readers.stores;
+    // Without a quorum, a consumer resumes at the last commit that this gateway knows.
+    const found = await records.get(name, QUICK).catch(() => records.get(name, LOCAL));
+    if (found !== undefined) return { position: usable(request, name, found).position };
     const nowMs = Math.floor(clock.wallMs());
     const given = from === undefined ? from : timeMsOf(phrase`from`, from, settings.current.timeZone, nowMs);
     const act = { act: CONSUMERS.open.audit, details: { name, ...actorOf(request) } };
@@ -87,7 +91,7 @@ function serve(route: Route, site: Given, readers: Readers): void {
   });
 
   route(CONSUMERS.read, async ({ params: { name }, body: { position: given, where }, sees }, request) => {
-    usable(request, name, (await records.get(name, local)) ?? (await records.get(name)));
+    usable(request, name, (await records.get(name, LOCAL)) ?? (await records.get(name)));
     const position = decodePosition(given);
     if (where?.length) await devices.labels.load();
     const scope = request.identity?.scope;

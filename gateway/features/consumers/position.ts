@@ -17,6 +17,8 @@ const positionSchema = z.object({
   round: z.object({ until: cursorsSchema, key: z.string(), timeMs: z.int() }).optional(),
   /** The `idOf` each reading that was delivered before it was stored, and that a round must therefore skip. */
   sent: z.array(z.string()),
+  /** Whether the last page met damage, which is reported once. */
+  isDamaged: z.boolean().optional(),
   /** The last deletion or rename that was reported. */
   edit: z.string(),
 });

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { MqttClient } from 'mqtt';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { repeat, type Timer } from '../../../core/base/time/index.ts';
 import { ReadingPoint, shardOf, streamTopic } from '../../../core/protocol/index.ts';
 import { adminAccount } from '../../admin/accounts.ts';
@@ -19,6 +20,7 @@ export class Readers {
   readonly #site: Needs<'broker' | 'devices' | 'owns'>;
   readonly #readers = new Map<string, Reader>();
   #stores: Stores | undefined;
+  #isStopped = false;
   #running: { sweep: Timer; release(): MqttClient | undefined } | undefined;
 
   constructor(site: Needs<'broker' | 'devices' | 'owns'>) {
@@ -33,6 +35,7 @@ export class Readers {
 
   of(name: string): Reader {
     const { clock } = this.#site;
+    if (this.#isStopped) throw new LatticeError('UNREACHABLE', 'The gateway is stopping.');
     const reader = this.#readers.getOrInsertComputed(name, () => new Reader(this.stores, clock));
     reader.readAtMs = clock.monotonicMs();
     this.#running ??= { ...this.#subscribe(), sweep: repeat(clock, IDLE_MS, () => this.#drop(IDLE_MS)) };
@@ -49,6 +52,7 @@ export class Readers {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#drop(0);
     this.#stores?.close();
   }
@@ -72,13 +76,14 @@ export class Readers {
       if (owns(devices.live(device)?.row.shard ?? shardOf(site, devices.ownName(device, site)))) return;
       for (const reader of this.#readers.values()) if (reader.wants(site, device)) reader.announce();
     };
+    // A lone gateway needs only the faster fetching. With a filter that matches no topic, it does not publish every reading to itself.
+    const filter = config.members.length > 1 ? streamTopic() : `${streamTopic()}/none`;
     return broker.connector.keepConnected({
       clock,
       retryMs: RETRY_MS,
       prefersFirst: true,
       login: () => ({ ...adminAccount(config.siteKey), clientId: `consumers-${randomUUID()}` }),
-      onClient: (client) =>
-        client.on('message', announce).on('connect', () => client.subscribe(streamTopic(), () => {})),
+      onClient: (client) => client.on('message', announce).on('connect', () => client.subscribe(filter, () => {})),
     });
   }
 }

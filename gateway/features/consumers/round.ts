@@ -73,7 +73,8 @@ export async function nextPage(
       'The store was restored or replaced, and may lack readings that it had. All that it has follow again.';
     events.push({ type: 'reset', message });
   }
-  if (pages && distinct.every(({ isDamaged }) => isDamaged))
+  const isDamaged = pages ? distinct.every((page) => page.isDamaged) : position.isDamaged;
+  if (isDamaged && !position.isDamaged)
     events.push({
       type: 'damaged',
       message: 'Some readings were lost with a damaged file. `lattice status` names it.',
@@ -98,7 +99,7 @@ export async function nextPage(
   const isPresent = ([id]: [string, number]): boolean => !isWhole || found.some((list) => list.id === id);
   const reached = { ...Object.fromEntries(Object.entries(cursors).filter(isPresent)), ...until };
   const next = key === undefined ? { cursors: reached, round: undefined } : { round: { until, key, timeMs } };
-  return { blocks: merged(distinct, cut), events, position: { ...position, keptFromMs, ...next } };
+  return { blocks: merged(distinct, cut), events, position: { ...position, keptFromMs, isDamaged, ...next } };
 }
 
 const within = (spans: Span[], fromMs: number, toMs: number): Span[] =>

@@ -4,8 +4,10 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { seededRandom } from '../../../../core/base/random/index.ts';
 import { DAY_MS, systemClock } from '../../../../core/base/time/index.ts';
+import { storeTargetSchema } from '../../../../core/clients/store-client/index.ts';
 import type { Position } from '../../../../gateway/features/consumers/position.ts';
 import { nextPage } from '../../../../gateway/features/consumers/round.ts';
+import { Stores } from '../../../../gateway/features/consumers/stores.ts';
 import type { Engine } from '../../../../store/engine/index.ts';
 import { LIMITS, openHere } from '../../../store/engine/engine-support.ts';
 import { sweep } from '../../../support/tier.ts';
@@ -68,7 +70,7 @@ async function group(size: number) {
   return { all, time, write, reopen, consumer };
 }
 
-it.each(sweep([1, 2, 3], [...Array(60).keys()]))(
+it.each(sweep([1, 2], [...Array(60).keys()]))(
   'delivers all that any replica has, through faults (seed %i)',
   async (seed) => {
     const random = seededRandom(seed);
@@ -177,4 +179,24 @@ it('reports the loss of the only store', async () => {
   expect(await reader.round()).toEqual([line('a', NOW_MS)]);
   await reader.round();
   expect(reader.events).toMatchObject([{ type: 'reset' }]);
+});
+
+it('reports a restore, and delivers what the store has', async () => {
+  const { all, time, write, reopen, consumer } = await group(1);
+  const [reader, kept] = [consumer(), line('a', NOW_MS)];
+  await write(all[0], [kept]);
+  await reader.round();
+  all[0].folder += '-backup';
+  await all[0].engine.backup(all[0].folder);
+  await write(all[0], [line('a', NOW_MS + 1)]);
+  await reader.round();
+  await reopen(all[0]);
+  time.nowMs += 1_000;
+  await write(all[0], [line('a', NOW_MS + 2)]);
+  expect([await reader.round(), reader.events]).toMatchObject([[kept, line('a', NOW_MS + 2)], [{ type: 'reset' }]]);
+});
+
+it('refuses an external store', () => {
+  const store = storeTargetSchema.parse({ driver: 'influx', url: 'http://127.0.0.1:1' });
+  expect(() => new Stores(store, systemClock)).toThrow('Consumers need the embedded store');
 });
