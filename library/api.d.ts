@@ -83,7 +83,7 @@ export interface Events {
   online: [broker: string];
   /** The connection was lost or cannot be made: UNREACHABLE, AUTH_FAILED, CERTIFICATE_INVALID or CLIENT_MOVED. Retries continue. */
   offline: [error: LatticeError];
-  /** Any other problem, such as SHIM_RING_FULL for readings dropped from a full buffer. */
+  /** Any other problem, such as SHIM_RING_FULL for readings dropped from a full buffer, or SESSION_QUEUE_FULL for those of a session. */
   warning: [error: LatticeError];
 }
 

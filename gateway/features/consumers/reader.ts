@@ -86,7 +86,7 @@ export class Reader {
     const page = await nextPage(this.#stores, position, isWanted, this.#limit);
     // A page of long histories covers few series, and listing more would cost more than reading.
     this.#limit = page.position.round ? Math.min(SERIES_MAX, 16 + 2 * page.blocks.length) : SERIES_MAX;
-    const sent = new Set(position.sent);
+    const sent = new Set(page.events.some(({ type }) => type === 'reset') ? [] : position.sent);
     const times = new Set([...sent, ...this.#live.keys()].map((id) => Number.parseInt(id, 10)));
     for (const block of times.size > 0 ? page.blocks : [])
       block.rows = block.rows.filter((row) => {

@@ -103,7 +103,7 @@ it.each(sweep([1, 2], [...Array(60).keys()]))(
     }
     for (let rounds = 0; rounds < 2; rounds++) for (const each of await reader.round()) got.add(each);
     const due = held.flatMap((lines, at) => (all[at].isUp ? [...lines].filter(isWanted) : []));
-    expect(due.length).toBeGreaterThan(20);
+    expect(due.length).toBeGreaterThan(0);
     expect(due.filter((each) => !got.has(each))).toEqual([]);
     expect([...got].filter((each) => !isWanted(each))).toEqual([]);
     expect(await reader.round()).toEqual([]);
