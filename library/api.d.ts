@@ -1,23 +1,7 @@
-/*
- * The library's public types. This file is shipped as it is, so it imports only shipped declarations, and not Node.js's types. The
- * implementation imports its types from here, and test/library/types.test.ts compares the exports.
- */
-import type {
-  DeviceDefinition,
-  DeviceMethod,
-  DeviceSettings,
-  MetricDefinitions,
-} from '../core/device/definition/types.d.ts';
+/* The options and results of the library's functions. The build generates the package's types from these and the source. */
+import type { DeviceMethod, DeviceSettings } from '../core/device/definition/types.d.ts';
 
 export type * from '../core/device/definition/types.d.ts';
-
-/** An error with a stable code, such as AUTH_FAILED. docs/reference/errors.md lists them. */
-export declare class LatticeError extends Error {
-  private constructor();
-  readonly code: string;
-  /** What to do about it. */
-  readonly remedy: string;
-}
 
 /** A reading's values by metric name. `null` means that the sensor is unavailable. */
 export type Values = Record<string, number | boolean | string | null>;
@@ -144,11 +128,14 @@ export interface Subscription<T = Values> extends Connection, AsyncIterable<Read
   close(): Promise<void>;
 }
 
-export interface HistoryOptions extends Login {
+export interface ApiLogin extends Login {
   /** A gateway's HTTP API, such as `http://192.168.1.10:8181`. With `ca` or `caFile`, it is reached over TLS. */
   apiUrl?: string | undefined;
   /** Further gateways, tried in turn. */
   apiUrls?: readonly string[] | undefined;
+}
+
+export interface HistoryOptions extends ApiLogin {
   /** On a hub, a connected site. Default: the gateway's own. */
   site?: string | undefined;
   /** Names or `*` patterns. Default: all that the account may read. */
@@ -221,41 +208,3 @@ export interface Consumption extends Period {
   cost: number | null;
   currency: string | null;
 }
-
-/** Describes a device, which `connect` and `lattice sim` can run. Throws DEVICE_DEFINITION_INVALID. */
-export declare function defineDevice<M extends MetricDefinitions, S extends object = Record<never, never>>(
-  definition: DeviceDefinition<M, S>,
-): DeviceDefinition<M, S>;
-
-/**
- * Runs a definition until `close`. It rejects as the other form does, or with DEVICE_CODE_FAILED if `start` throws. Later exceptions
- * of the device's code are `warning` events.
- */
-export declare function connect<M extends MetricDefinitions, S extends object>(
-  definition: DeviceDefinition<M, S>,
-  options: NoInfer<RunOptions<S>>,
-): Promise<Device<DeviceSettings<S>>>;
-/**
- * Starts a device. If no broker is reachable, it resolves within five seconds all the same, and buffers readings until one is.
- * Rejects with CONFIG_INVALID, AUTH_FAILED, CERTIFICATE_INVALID, DATA_LOCKED or a DISK_ code.
- */
-export declare function connect<S extends object = Record<never, never>>(options: DeviceOptions<S>): Promise<Device<S>>;
-
-/** `T` describes the values of the selected devices. It is not checked at run time. */
-export declare function subscribe<T extends object = Values>(options: SubscribeOptions): Promise<Subscription<T>>;
-/** Subscribes to the site's readings. Resolves and rejects as `connect` does, and reconnects by itself. */
-export declare function subscribe(options: SubscribeOptions): Promise<Subscription>;
-
-/** Reads the consumption of counters in each period. */
-export declare function history(options: ConsumptionOptions): Promise<History<Consumption>>;
-/** Reads the minimum, mean and maximum of numeric metrics in each period. */
-export declare function history(
-  options: AggregateOptions & { consumption?: false | undefined },
-): Promise<History<Aggregate>>;
-/**
- * Reads stored readings, with a user's login. Rejects with CONFIG_INVALID, AUTH_FAILED, CERTIFICATE_INVALID or UNREACHABLE, and with USAGE
- * if no stored device or metric matches, or more than a million values do.
- */
-export declare function history<T extends object = Values>(
-  options: HistoryOptions & { every?: undefined },
-): Promise<History<StoredReading<T>>>;

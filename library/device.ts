@@ -41,10 +41,18 @@ const CLOSE_TIMEOUT_MS = 15_000;
 /** How long `close` waits for running methods, one of which may be its caller. */
 const METHODS_TIMEOUT_MS = 2_000;
 
+/**
+ * Runs a definition until `close`. It rejects as the other form does, or with DEVICE_CODE_FAILED if `start` throws. Later exceptions
+ * of the device's code are `warning` events.
+ */
 export function connect<M extends MetricDefinitions, S extends object>(
   definition: DeviceDefinition<M, S>,
   options: NoInfer<RunOptions<S>>,
 ): Promise<Device<DeviceSettings<S>>>;
+/**
+ * Starts a device. If no broker is reachable, it resolves within five seconds all the same, and buffers readings until one is.
+ * Rejects with CONFIG_INVALID, AUTH_FAILED, CERTIFICATE_INVALID, DATA_LOCKED or a DISK_ code.
+ */
 export function connect<S extends object = Record<never, never>>(options: DeviceOptions<S>): Promise<Device<S>>;
 export async function connect(first: object, options: RunOptions<object> = {}): Promise<Device<object>> {
   if (typeof (first as Partial<DeviceDefinition> | undefined)?.start !== 'function') return open(first);

@@ -1,8 +1,12 @@
 import type { Agent } from 'node:http';
 import { Readable } from 'node:stream';
-import type { Fetch } from '../core/clients/gateway-client/index.ts';
-import { certificateError, type DeviceTls, tlsOptions } from '../core/device/tls/index.ts';
+import type { Account, Fetch } from '../core/clients/gateway-client/index.ts';
+import { certificateError, type DeviceTls, readDeviceTls, tlsOptions } from '../core/device/tls/index.ts';
+import { urlForLogin } from '../core/net/http/plaintext.ts';
 import { httpStream, transportOf } from '../core/net/http/request.ts';
+import { tlsUrl } from '../core/net/index.ts';
+import type { ApiLogin } from './api.d.ts';
+import { invalid } from './options.ts';
 
 const CONNECT_TIMEOUT_MS = 5_000;
 /** A store may work this long between two parts of a response. It applies to an export; other requests have a time limit. */
@@ -10,8 +14,21 @@ const IDLE_TIMEOUT_MS = 600_000;
 /** Well below the gateway's own limit, so that no request is sent on a connection that the gateway is closing. */
 const KEEP_ALIVE_MS = 4_000;
 
+/** Throws CONFIG_INVALID or CONFIG_UNREADABLE. */
+export function accountOf(login: ApiLogin): Account {
+  const { apiUrl, apiUrls = [], username, password, ca, caFile } = login;
+  const given = [...(apiUrl === undefined ? [] : [apiUrl]), ...apiUrls];
+  if (given.length === 0)
+    throw invalid('apiUrl: is required, such as http://192.168.1.10:8181; `lattice user add --all-urls` prints it.');
+  if (!username || !password) throw invalid("A user's username and password are required.");
+  const tls = readDeviceTls({ caFile }, { ca });
+  // As with the brokers, a client that has the CA never sends its password in the clear.
+  const urls = given.map((url) => (tls.ca === undefined ? urlForLogin(url, login) : tlsUrl(url)).replace(/\/$/, ''));
+  return { username, password, gateways: [...new Set(urls)].map((http) => ({ http })), fetch: fetchWith(tls) };
+}
+
 /** A `fetch` that trusts only the CA of `tls`, and leaves the process's trust store alone. It also rejects with CERTIFICATE_INVALID. */
-export function fetchWith(tls: DeviceTls): Fetch {
+function fetchWith(tls: DeviceTls): Fetch {
   const agents = new Map<string, Agent>();
   return async (target, { method, headers, body, signal }) => {
     const url = new URL(target);

@@ -5,7 +5,7 @@ import { type DeviceTls, readDeviceTls } from '../core/device/tls/index.ts';
 import { urlForLogin } from '../core/net/http/plaintext.ts';
 import { isTlsUrl, tlsUrl } from '../core/net/index.ts';
 import { brokerUrlSchema, isMeshName, parseMeshTopic } from '../core/protocol/index.ts';
-import type { ConsumptionOptions, DeviceOptions, Login, RunOptions, SubscribeOptions } from './api.d.ts';
+import type { ApiLogin, DeviceOptions, Login, RunOptions, SubscribeOptions } from './api.d.ts';
 
 /** A schema for every key of the public type, so that an option cannot be declared and then refused. */
 type Shape<Options> = Record<keyof Options, z.ZodType>;
@@ -72,26 +72,7 @@ export const SUBSCRIBE_OPTIONS = {
 } satisfies Shape<SubscribeOptions>;
 
 const apiUrl = z.url({ protocol: /^https?$/, error: 'must be an address such as http://192.168.1.10:8181' });
-const time = z.union(
-  [z.date(), z.number().min(0).max(8e15), text],
-  'must be a valid Date, Unix ms, or text such as 7d',
-);
-export const HISTORY_OPTIONS = {
-  ...LOGIN,
-  apiUrl,
-  apiUrls: z.array(apiUrl),
-  site: name,
-  // Refused, since ignoring it would select every device.
-  device: z.never('is not an option; use devices, and a login from `lattice user add`'),
-  devices: z.array(text).min(1),
-  metrics: z.array(text).min(1),
-  from: time,
-  to: time,
-  every: text,
-  consumption: z.boolean(),
-  cost: z.boolean(),
-  signal: z.custom((value) => value instanceof AbortSignal, 'must be an AbortSignal'),
-} satisfies Shape<ConsumptionOptions & { device: never }>;
+export const API_LOGIN = { ...LOGIN, apiUrl, apiUrls: z.array(apiUrl) } satisfies Shape<ApiLogin>;
 
 export function invalid(reason: string): LatticeError {
   const remedy = 'Pass what `lattice device add` or `lattice user add` printed; docs/library.md lists the options.';

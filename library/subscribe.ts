@@ -17,7 +17,9 @@ const END_TIMEOUT_MS = 1_000;
  * mqtt.js reads no further packet until the current message is acknowledged. So only one reading is held here, and a slow consumer's
  * backlog waits in the broker's session, under its limits.
  */
+/** `T` describes the values of the selected devices. It is not checked at run time. */
 export function subscribe<T extends object = Values>(options: SubscribeOptions): Promise<Subscription<T>>;
+/** Subscribes to the site's readings. Resolves and rejects as `connect` does, and reconnects by itself. */
 export function subscribe(options: SubscribeOptions): Promise<Subscription>;
 export async function subscribe(options: SubscribeOptions): Promise<Subscription> {
   const { brokers, tls } = checkOptions(options, SUBSCRIBE_OPTIONS);

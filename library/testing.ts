@@ -5,7 +5,46 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Endpoints } from '../core/site/local-mesh/index.ts';
-import type { DeviceLogin, SiteOptions, TestSite } from './testing-api.d.ts';
+import { type Login, openSite, type Site } from './index.ts';
+
+export interface SiteOptions {
+  /** The site's name, as in its topics. Default: `home`. */
+  name?: string | undefined;
+  /** The first of ten consecutive ports. Default: any that are free. */
+  portBase?: number | undefined;
+}
+
+/** The options that `connect` needs. */
+export interface DeviceLogin extends Login {
+  url: string;
+  username: string;
+  password: string;
+  site: string;
+  device: string;
+  topic: string;
+  /** Inside the site's temporary folder. */
+  dataDir: string;
+}
+
+/** A client for the site, with the operator's login. `await using` stops the site. */
+export interface TestSite extends Site {
+  readonly dataDir: string;
+  /** A link that logs in to the console, for an hour. `json('credentials')` has a new one. */
+  readonly consoleUrl: string;
+  /** The operator's login, for `subscribe` and `history`. */
+  readonly login: Readonly<{ url: string; wsUrl: string; apiUrl: string; username: string; password: string }>;
+  /** Runs `lattice device add`. */
+  addDevice(name: string): Promise<DeviceLogin>;
+  /**
+   * Runs a `lattice` command against this site, in the current folder and without a shell: `run('device', 'list')`.
+   * Unless it exits with 0, rejects with an Error that also has `exitCode`, `stdout` and `stderr`.
+   */
+  run(...args: string[]): Promise<{ stdout: string; stderr: string }>;
+  /** Like `run`, but adds `--json` and parses the output. */
+  json<Result = unknown>(...args: string[]): Promise<Result>;
+  /** Stops the site and its running commands, and deletes its data. Close devices and subscriptions first. Idempotent. */
+  stop(): Promise<void>;
+}
 
 /** Blocks of ten ports, below the range from which systems take the ports of outgoing connections. */
 const PORTS = { first: 10_000, blocks: 200, size: 10 };
@@ -16,6 +55,10 @@ const INHERITED = /^(?!LATTICE_)|^LATTICE_(NODE_MIRROR|LOG_LEVEL)$/;
 type Output = { stdout: string; stderr: string };
 type Running = { child: ChildProcess; output: Output; ended: Promise<Output> };
 
+/**
+ * Starts an empty site on loopback, as `lattice serve` in a child process with a temporary data folder. It ends with this process at the
+ * latest. Rejects as `TestSite.run` does.
+ */
 export async function startSite(options: SiteOptions = {}): Promise<TestSite> {
   // The node checks its ports itself. A check beforehand would race with the sites of parallel test files.
   for (let attempt = 1; ; attempt++) {
@@ -41,7 +84,9 @@ async function startOn(portBase: number, { name = 'home' }: SiteOptions): Promis
     command.child.once('close', () => commands.splice(commands.indexOf(command), 1));
     return command;
   };
+  let closeClient: Site['close'] | undefined;
   const stop = async (): Promise<void> => {
+    await closeClient?.();
     // The node is last, so that a command such as `sim` can finish.
     for (const { child, ended } of commands.toReversed()) {
       child.kill();
@@ -52,20 +97,22 @@ async function startOn(portBase: number, { name = 'home' }: SiteOptions): Promis
   const json = async <Result>(...args: string[]): Promise<Result> =>
     JSON.parse((await start(args, '--json').ended).stdout);
 
+  const fail = (error: unknown): Promise<never> => stop().then(() => Promise.reject(error));
+
   const node = start(['serve', '--site', name, '--port-base', String(portBase), '--json']);
-  const { brokers, gateways, username, password, console } = await readiness(node).catch(async (error: unknown) => {
-    await stop();
-    throw error;
-  });
+  const { brokers, gateways, username, password, console } = await readiness(node).catch(fail);
   const [{ host, port, wsPort }, { http }] = [...brokers, ...gateways] as [
     Endpoints['brokers'][0],
     Endpoints['gateways'][0],
   ];
+  const login = { url: `mqtt://${host}:${port}`, wsUrl: `ws://${host}:${wsPort}`, apiUrl: http, username, password };
+  const client = await openSite(login).catch(fail);
+  closeClient = client.close;
   return {
-    name,
+    ...client,
     dataDir,
     consoleUrl: console,
-    login: { url: `mqtt://${host}:${port}`, wsUrl: `ws://${host}:${wsPort}`, apiUrl: http, username, password },
+    login,
     async addDevice(device) {
       const login = await json<DeviceLogin>('device', 'add', device);
       return { ...login, dataDir: mkdtempSync(join(folder, 'device-')) };
@@ -73,6 +120,7 @@ async function startOn(portBase: number, { name = 'home' }: SiteOptions): Promis
     run: async (...args) => start(args).ended,
     json,
     stop: () => (stopping ??= stop()),
+    [Symbol.asyncDispose]: () => (stopping ??= stop()),
   };
 }
 

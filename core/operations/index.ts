@@ -1,11 +1,13 @@
 import type { Operation } from '../clients/gateway-client/index.ts';
 import { IMPORT, POLLING } from './adding.ts';
+import { ADMIN } from './admin.ts';
 import { ALERTS } from './alerts.ts';
 import { AUTOMATIONS } from './automations.ts';
 import { BACKUPS } from './backups.ts';
 import { BOARDS } from './boards.ts';
 import { CLIENTS } from './clients.ts';
 import { CONSUMERS } from './consumers.ts';
+import { COORDINATION } from './coordination.ts';
 import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
 import { DEVICE_BATCHES } from './device-batches.ts';
@@ -40,8 +42,10 @@ import { ARTIFACTS, DEPLOYMENTS, ROLLOUTS } from './updates.ts';
 import { USERS } from './users.ts';
 import { USES } from './uses.ts';
 
-// The areas that have operations for the console. Commands import only their own area's file, so that they do not build every schema.
-const AREAS = [
+// Every area, for the console and the library. Commands import only their own area's file, so that they do not build every schema.
+export const AREAS = {
+  ADMIN,
+  COORDINATION,
   GATEWAY,
   DEVICES,
   DEVICE_VIEW,
@@ -86,8 +90,8 @@ const AREAS = [
   STATE,
   HUB,
   HUB_HISTORY,
-];
-export const OPERATIONS: readonly Operation[] = AREAS.flatMap((area) => Object.values(area));
+};
+export const OPERATIONS: readonly Operation[] = Object.values(AREAS).flatMap((area) => Object.values(area));
 
 /** Whether the console may forward a request. Gateways check again, so a compromised console gains nothing. */
 export function isForConsole(method: string, path: string): boolean {

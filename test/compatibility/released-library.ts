@@ -1,5 +1,5 @@
-import type * as Current from '../../library/api.d.ts';
-import type * as CurrentTesting from '../../library/testing-api.d.ts';
+import type * as Current from '../../library/index.ts';
+import type * as CurrentTesting from '../../library/testing.ts';
 import type * as Released from './releases/0.7.0/library.d.ts';
 import type * as ReleasedTesting from './releases/0.7.0/library-testing.d.ts';
 

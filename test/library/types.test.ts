@@ -1,21 +1,6 @@
-import { readFileSync } from 'node:fs';
-import { expect, expectTypeOf, it } from 'vitest';
-import type * as declared from '../../library/api.d.ts';
+import { expectTypeOf, it } from 'vitest';
 import * as library from '../../library/index.ts';
-import { startSite } from '../../library/testing.ts';
-import type * as declaredTesting from '../../library/testing-api.d.ts';
-
-it('declares exactly what it exports', () => {
-  const text = readFileSync(new URL('../../library/api.d.ts', import.meta.url), 'utf8');
-  const names = [...text.matchAll(/^export declare \w+ (\w+)/gm)].map(([, name]) => name);
-  expect([...new Set(names)].sort()).toEqual(Object.keys(library).sort());
-  // These are checked by `npm run typecheck`.
-  expectTypeOf(library.connect).toEqualTypeOf<typeof declared.connect>();
-  expectTypeOf(library.defineDevice).toEqualTypeOf<typeof declared.defineDevice>();
-  expectTypeOf(library.subscribe).toEqualTypeOf<typeof declared.subscribe>();
-  expectTypeOf(startSite).toEqualTypeOf<typeof declaredTesting.startSite>();
-  expectTypeOf<library.LatticeError>().toExtend<declared.LatticeError>();
-});
+import type { TestSite } from '../../library/testing.ts';
 
 it('accepts interfaces, and lets a boolean setting change', () => {
   interface Sample {
@@ -42,17 +27,58 @@ it('types the values of subscriptions and the rows of history', () => {
     doorOpen: boolean;
   }
   // Never called: `npm run typecheck` checks it.
-  const program = async ({ login }: declaredTesting.TestSite, every?: string) => {
+  const program = async ({ login }: TestSite, every?: string) => {
     for await (const { values } of await library.subscribe<Sample>(login)) expectTypeOf(values).toEqualTypeOf<Sample>();
-    expectTypeOf(await library.subscribe(login)).toEqualTypeOf<declared.Subscription>();
-    expectTypeOf((await library.history({ ...login, every: '1h' })).rows).toEqualTypeOf<declared.Aggregate[]>();
+    expectTypeOf(await library.subscribe(login)).toEqualTypeOf<library.Subscription>();
+    expectTypeOf((await library.history({ ...login, every: '1h' })).rows).toEqualTypeOf<library.Aggregate[]>();
     const used = await library.history({ ...login, every: '1d', consumption: true });
-    expectTypeOf(used.rows).toEqualTypeOf<declared.Consumption[]>();
+    expectTypeOf(used.rows).toEqualTypeOf<library.Consumption[]>();
     const either = { ...login, every };
     // @ts-expect-error The rows' type is unknown.
     await library.history(either);
     return (await library.history<Sample>(login)).rows[0]!.values;
   };
   expectTypeOf(program).returns.resolves.toEqualTypeOf<{ temperature?: number | null; doorOpen?: number | null }>();
-  expectTypeOf<Awaited<ReturnType<typeof declared.subscribe>>>().toEqualTypeOf<declared.Subscription>();
+  expectTypeOf<Awaited<ReturnType<typeof library.subscribe>>>().toEqualTypeOf<library.Subscription>();
+});
+
+it("types a site's operations, and its devices by their definition", () => {
+  const hive = library.defineDevice({
+    metrics: { weight: { unit: 'kg' }, queen: { kind: 'text' } },
+    settings: { tareKg: 0 },
+    start: async ({ settings }) => ({
+      read: () => ({ weight: 40 - settings.tareKg, queen: 'Ada' }),
+      switches: { heater: (isOn) => expectTypeOf(isOn).toBeBoolean() },
+      methods: { tare: () => 7, feed: async ({ grams }: { grams: number }) => ({ grams }), echo: ({ text }) => text },
+    }),
+  });
+  // Never called: `npm run typecheck` checks it.
+  const program = async (site: TestSite) => {
+    const device = site.device<typeof hive>('hive-7');
+    expectTypeOf(await device.call('tare')).toBeNumber();
+    expectTypeOf(await device.call('feed', { grams: 5 })).toEqualTypeOf<{ grams: number }>();
+    expectTypeOf((await device.get()).values.queen).toEqualTypeOf<string | null | undefined>();
+    expectTypeOf((await device.configure({ tareKg: null })).reported.tareKg).toEqualTypeOf<number | undefined>();
+    await device.switch('heater', 'on', { forMs: 1_000 });
+    await site.device('other').call('anything', { at: 1 });
+    await site.device('other').call('anything');
+    // @ts-expect-error The definition has no such method.
+    await device.call('swarm');
+    // @ts-expect-error The method needs its argument.
+    await device.call('feed');
+    // @ts-expect-error The setting is a number.
+    await device.configure({ tareKg: '2' });
+    // @ts-expect-error The definition has no such switch.
+    await device.switch('fan', 'on');
+    for await (const { values } of site.devices.list<typeof hive>({ where: 'location=Orchard', limit: 5 }))
+      expectTypeOf(values.weight).toEqualTypeOf<number | null | undefined>();
+    await site.alerts.add({ name: 'light', when: 'weight < 20', revision: 0 });
+    await site.api.metricSettings.list();
+    // @ts-expect-error The path needs the rule's name.
+    await site.alerts.remove({});
+    // @ts-expect-error A limit is a number.
+    site.devices.list({ limit: 'all' });
+    return (await site.api.notes.add({ device: 'hive-7', text: 'Fed' })).text;
+  };
+  expectTypeOf(program).returns.resolves.toBeString();
 });

@@ -19,6 +19,7 @@ export const ERROR_CODES = {
     remedy: 'See docs/import.md for formats and options.',
   },
   USAGE: { what: 'The command-line arguments are invalid.', remedy: 'Run the command with --help.' },
+  NOT_FOUND: { what: 'The site has nothing of this name.', remedy: 'Check the name.' },
   REQUEST_INVALID: {
     what: 'The request is malformed or too large.',
     remedy: 'Correct the value that the message names. docs/reference/http-api.md lists the keys of each request.',

@@ -4,6 +4,11 @@ const NOT_CONNECTED = new Set<unknown>(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN'
 /** For each list of gateways, the index to try first. Sticking to one gateway gives the caller read-your-writes consistency. */
 const preferred = new WeakMap<object, number>();
 
+/** Makes the next request start at the next gateway. */
+export function passOver(gateways: readonly object[]): void {
+  preferred.set(gateways, ((preferred.get(gateways) ?? 0) + 1) % gateways.length);
+}
+
 /** Whether `fetch` failed before it had a connection. An established one can also end in EHOSTUNREACH or ETIMEDOUT. */
 export function neverSent(error: unknown): boolean {
   const cause = (error as Error | undefined)?.cause;

@@ -1,4 +1,4 @@
-import { basicAuthHeader } from '../../auth/index.ts';
+import { basicAuthHeader } from '../../auth/basic-auth.ts';
 
 export interface GatewayRequest {
   /** Sent as HTTP Basic authentication. */

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { LatticeError } from '../../base/errors/index.ts';
 import { converterOf, DECLARED_METRICS_MAX, isMetricName, isNumericMetric, metricOf } from '../../protocol/index.ts';
 import { defaultsSchema } from './settings.ts';
-import type { DeviceDefinition, MetricDefinitions } from './types.d.ts';
+import type { DeviceDefinition, DeviceMethod, MetricDefinitions } from './types.d.ts';
 
 const callback = z.custom((value) => typeof value === 'function', 'must be a function');
 const metricName = z
@@ -94,9 +94,12 @@ export function faultsOf(schema: z.ZodType, value: unknown): string | undefined 
 }
 
 /** Checks a definition and returns it. It is plain data, so any copy of Lattice can run it. Throws DEVICE_DEFINITION_INVALID. */
-export function defineDevice<M extends MetricDefinitions, S extends object = Record<never, never>>(
-  definition: DeviceDefinition<M, S>,
-): DeviceDefinition<M, S> {
+export function defineDevice<
+  M extends MetricDefinitions,
+  S extends object = Record<never, never>,
+  Methods extends Record<string, DeviceMethod> = Record<string, DeviceMethod>,
+  Switch extends string = string,
+>(definition: DeviceDefinition<M, S, Methods, Switch>): DeviceDefinition<M, S, Methods, Switch> {
   const faults = faultsOf(definitionSchema, definition);
   if (faults !== undefined) throw new LatticeError('DEVICE_DEFINITION_INVALID', `${faults}.`);
   return definition;

@@ -1,5 +1,5 @@
 /*
- * The public types of a device definition. This file is shipped as it is, so it imports nothing, not even Node.js's types.
+ * The public types of a device definition. Users compile against them, so this file imports nothing, not even Node.js's types.
  * docs/writing-a-device.md is the manual.
  */
 
@@ -116,7 +116,13 @@ export interface DeviceBehavior<M extends MetricDefinitions = MetricDefinitions,
   stop?(): unknown;
 }
 
-export interface DeviceDefinition<M extends MetricDefinitions = MetricDefinitions, S extends object = object> {
+/** `Methods` and `Switch` are inferred from what `start` returns, and type the device for `site.device`. */
+export interface DeviceDefinition<
+  M extends MetricDefinitions = MetricDefinitions,
+  S extends object = object,
+  Methods extends Record<string, DeviceMethod> = Record<string, DeviceMethod>,
+  Switch extends string = string,
+> {
   /** The model that the console shows. */
   model?: string;
   metrics: M;
@@ -125,5 +131,12 @@ export interface DeviceDefinition<M extends MetricDefinitions = MetricDefinition
   /** Called once per device. Keep the device's state in here, since a simulated fleet shares the module's variables. */
   start(
     context: DeviceContext<S, string extends keyof M ? string : EventName<NoInfer<M>>>,
-  ): NoInfer<DeviceBehavior<M, S>> | Promise<NoInfer<DeviceBehavior<M, S>>>;
+  ): Started<M, S, Methods, Switch> | Promise<Started<M, S, Methods, Switch>>;
 }
+
+type Started<M extends MetricDefinitions, S extends object, Methods, Switch extends string> = NoInfer<
+  DeviceBehavior<M, S>
+> & {
+  methods?: Methods;
+  switches?: { [Name in Switch]?: unknown };
+};

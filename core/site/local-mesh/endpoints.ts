@@ -170,13 +170,13 @@ function refuseCopy(dataDir: string, { dataDir: original, isTrial }: Endpoints):
  * Reads the data folder's mesh.json. Throws CONFIG_UNREADABLE if the file is unreadable or invalid, and UNREACHABLE if it is missing.
  * Unless `allowsCopy` is set, also throws UNREACHABLE for an unstarted copy of a running site's folder, whose file points to the original.
  */
-export function loadEndpoints(dataDir: string, { allowsCopy = false } = {}): Endpoints {
+export function loadEndpoints(dataDir: string, { allowsCopy = false, trustsCa = true } = {}): Endpoints {
   try {
     const saved = endpointsSchema.parse(JSON.parse(readProtectedFileSync(endpointsPath(dataDir)).toString()));
     if (!allowsCopy) refuseCopy(dataDir, saved);
     // Only a node's own file, which is next to its secrets, names addresses of this machine.
     const endpoints = existsSync(join(dataDir, 'secrets.json')) ? saved : overTls(saved);
-    trustEndpoints(endpoints);
+    if (trustsCa) trustEndpoints(endpoints);
     return endpoints;
   } catch (cause) {
     if (cause instanceof LatticeError) throw cause;
