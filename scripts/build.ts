@@ -7,6 +7,7 @@ import { bundleScript, loadAssets } from '../dashboards/console/http/assets.ts';
 import { motesFile } from '../device-sim/replay/motes.ts';
 import { buildShim } from '../firmware-shim/flash/shim-bundle.ts';
 import packageJson from '../package.json' with { type: 'json' };
+import { buildTypes, bundleForBrowsers, withoutSchemas } from './library.ts';
 import { sbomOf } from './sbom.ts';
 
 /*
@@ -69,7 +70,7 @@ const library = await build({
   platform: 'node',
   external: EXTERNAL,
   logLevel: 'silent',
-  plugins: [withoutGlobals(), oneByteSource()],
+  plugins: [withoutGlobals(), withoutSchemas(), pureCore(), oneByteSource()],
   output: {
     file: 'dist/library/index.js',
     codeSplitting: false,
@@ -87,8 +88,13 @@ const library = await build({
 await build({
   input: './library/testing.ts',
   platform: 'node',
-  output: { file: 'dist/library/testing.js', comments: false },
+  external: ['./index.ts'],
+  makeAbsoluteExternalsRelative: false,
+  output: { file: 'dist/library/testing.js', comments: false, paths: { './index.ts': './index.js' } },
 });
+const browser = await bundleForBrowsers();
+writeFileSync('dist/library/browser.js', browser.code);
+await buildTypes('dist/library');
 const shim = await buildShim();
 writeFileSync('dist/shim.mjs', shim.code);
 cpSync('node_modules/etcd3/proto', 'dist/etcd-proto', { recursive: true });
@@ -99,7 +105,7 @@ writeFileSync('dist/console.js', page.code);
 const modules = {
   lattice: [motesFile(), ...output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))],
   console: page.moduleIds,
-  library: library.output[0].moduleIds,
+  library: [...library.output[0].moduleIds, ...browser.moduleIds],
   shim: shim.moduleIds,
 };
 writeFileSync('dist/THIRD-PARTY-LICENSES', noticesOf(bundledPackages(Object.values(modules).flat())));

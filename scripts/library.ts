@@ -1,5 +1,4 @@
-import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
 import { build, type Plugin } from 'rolldown';
 import type { Operation } from '../core/clients/gateway-client/index.ts';
@@ -35,7 +34,7 @@ export function withoutSchemas(): Plugin {
 /** The site's client for web pages, as one module. Fails if it would need anything of Node.js. */
 export async function bundleForBrowsers() {
   const { output } = await build({
-    input: new URL('../library/browser.ts', import.meta.url).pathname,
+    input: fileURLToPath(new URL('../library/browser.ts', import.meta.url)),
     platform: 'browser',
     external: /^node:/,
     // A folder's index.ts also exports code for Node.js, which must be dropped with its imports.
@@ -45,20 +44,31 @@ export async function bundleForBrowsers() {
     output: { codeSplitting: false, minify: true },
   });
   const [bundle] = output;
-  const needed = [...bundle.imports, ...(bundle.code.match(/\bBuffer\.\w+|\bprocess\.(?:env|getBuiltinModule)/g) ?? [])];
+  const needed = [
+    ...bundle.imports,
+    ...(bundle.code.match(/\bBuffer\.\w+|\bprocess\.(?:env|getBuiltinModule)/g) ?? []),
+  ];
   if (needed.length > 0) throw new Error(`The library for browsers uses ${[...new Set(needed)].join(', ')}.`);
   return bundle;
 }
 
-/** Generates the package's types from the source. They include zod's, and need neither those of Node.js nor of a browser. */
+/** Generates the package's types from the source. They include zod's, so a user needs no other package. */
 export async function buildTypes(dir: string): Promise<void> {
+  // No public type uses zod's translations, which the plugin cannot read.
+  const warn = (message: unknown) => String(message).includes('/locales/') || console.warn(message);
   const { dts } = await import('rolldown-plugin-dts');
   await build({
     input: { index: './library/index.ts', testing: './library/testing.ts' },
     external: (id) => /^[@a-z]/.test(id) && !/^zod(\/|$)/.test(id),
     treeshake: { moduleSideEffects: false },
     logLevel: 'silent',
-    plugins: [dts({ dtsOnly: true, tsconfig: 'library/tsconfig.build.json' })],
-    output: { dir, chunkFileNames: 'shared.d.ts' },
+    plugins: [
+      dts({
+        dtsOnly: true,
+        tsconfig: 'scripts/tsconfig.types.json',
+        logger: { info() {}, warn, error: console.error },
+      }),
+    ],
+    output: { dir, chunkFileNames: 'shared.d.ts', postBanner: '/// <reference lib="esnext.disposable" />' },
   });
 }

@@ -1,6 +1,9 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 
-/* Run by npm after `npm ci`, before `npm pack`, and for an install from git: builds the package. */
+/*
+ * Builds the package. npm runs this as `postprepare` after `npm ci` and for an install from git, and as `prepack` before `npm pack`.
+ * A `prepare` script would do for all three, but npm warns of it when a user installs the tarball.
+ */
 
 // Refuses a global install from a git URL. npm runs `npm install` in a temporary clone, which inherits --global: it installs no
 // dependencies, and replaces the package's destination with a link to the clone, which is deleted afterwards.

@@ -95,7 +95,9 @@ const changeSchema = z.strictObject({
   retentionDays: retentionDays.nullish(),
   publicUrl: publicUrl.nullish(),
   trustedProxies: savedSettingsSchema.shape.trustedProxies.nullish(),
-  allowedOrigins: savedSettingsSchema.shape.allowedOrigins.nullish().describe('The web pages that may read history.'),
+  allowedOrigins: savedSettingsSchema.shape.allowedOrigins
+    .nullish()
+    .describe('The web pages that may call the API with a password.'),
   notify: alertNameSchema
     .nullish()
     .describe(

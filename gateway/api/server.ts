@@ -10,8 +10,7 @@ import {
   quotasOf,
 } from '../../core/net/http/index.ts';
 import { COORDINATION_PATH } from '../../core/operations/coordination.ts';
-import { DEVICES, TOTAL_HEADER } from '../../core/operations/devices.ts';
-import { EXPORT } from '../../core/operations/export.ts';
+import { DEVICES } from '../../core/operations/devices.ts';
 import { GATEWAY, type QueryAnswer } from '../../core/operations/gateway.ts';
 import type { DeviceRejections, GatewayStatus, Inquiry, TraceView } from '../../core/protocol/index.ts';
 import { auditOperations } from './audit-hooks.ts';
@@ -26,12 +25,7 @@ import { router } from './router.ts';
 import { applyScopes, type ScopesApi } from './scopes.ts';
 import { keepSessions, type SessionState } from './sessions.ts';
 import { type MatchingApi, matchingShadowsRoute } from './shadows-matching.ts';
-
-const CORS_PATHS = [EXPORT.readings.path, DEVICES.list.path];
-const PREFLIGHT_HEADERS = {
-  'access-control-allow-headers': 'authorization, content-type',
-  'access-control-max-age': '600',
-};
+import { admitWebPages } from './web-pages.ts';
 
 /** The services behind the HTTP API. */
 export interface ApiOptions extends ClusterApi, CoordinationApi, MatchingApi {
@@ -66,7 +60,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
     options.fillMetrics?.(registry);
   });
 
-  if (options.allowedOrigins !== undefined) allowOrigins(app, options.allowedOrigins);
+  admitWebPages(app, () => options.allowedOrigins?.() ?? []);
   letReadersIn(app, options.authenticator, GATEWAY.health.path);
   if (keys !== undefined) acceptDelegation(app, keys, options.authenticator);
   auditOperations(app, options);
@@ -103,20 +97,4 @@ export function createApi(options: ApiOptions): FastifyInstance {
 function userOf({ identity }: FastifyRequest): Inquiry['user'] {
   const { username, role } = identity as Identity;
   return { username, role };
-}
-
-/**
- * Lets web pages of the allowed origins read history and latest values (https://fetch.spec.whatwg.org/#http-cors-protocol). A page must
- * send a password itself: without Access-Control-Allow-Credentials, it cannot use one that the browser remembers.
- * Call this before adding authentication, since a preflight request has no password, and a page must be able to read a 401.
- */
-function allowOrigins(app: FastifyInstance, allowed: () => readonly string[] | undefined): void {
-  app.addHook('onRequest', ({ method, url, headers: { origin } }, reply, next) => {
-    if (origin === undefined || !allowed()?.includes(origin) || !CORS_PATHS.includes(url.split('?', 1)[0] as string))
-      return next();
-    reply.header('access-control-allow-origin', origin).header('vary', 'origin');
-    reply.header('access-control-expose-headers', `link, ${TOTAL_HEADER}`);
-    if (method === 'OPTIONS') reply.code(204).headers(PREFLIGHT_HEADERS).send();
-    else next();
-  });
 }

@@ -94,7 +94,7 @@ const dashboards = fixturePath(release, 'dashboards.json.gz');
 if (!existsSync(dashboards)) await recordDashboards(dashboards, ['influxql', 'metricsql']);
 const embedded = fixturePath(release, 'dashboards-embedded.json.gz');
 if (!existsSync(embedded)) await recordDashboards(embedded, ['embedded']);
-recordLibraryTypes(checkout, dirname(archive));
+if (!existsSync(fixturePath(release, 'library.d.ts'))) recordLibraryTypes(checkout, dirname(archive));
 const outputs = fixturePath(release, 'outputs.json');
 if (!existsSync(outputs)) await recordOutputs(release, outputs);
 const trial = fixturePath(release, 'trial.tar.gz');

@@ -36,8 +36,9 @@ export type Inputs = [
 
 /** The library provides everything that a program used. */
 export type Results = [
-  Assignable<typeof Current, Omit<typeof Released, 'defineDevice'>>,
   Assignable<typeof Current.defineDevice<Metrics, Settings>, typeof Released.defineDevice<Metrics, Settings>>,
+  // The released constructor was private, so a program used only the instances.
+  Assignable<typeof Current, Omit<typeof Released, 'LatticeError' | 'defineDevice'>>,
   Assignable<Current.LatticeError, Released.LatticeError>,
   Assignable<Current.Events, Released.Events>,
   Assignable<Current.Connection, Released.Connection>,

@@ -6,8 +6,8 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { readHistory } from '../../library/history.ts';
 import { connect, history, subscribe } from '../../library/index.ts';
+import type { TestSite } from '../../library/testing.ts';
 import { startSite } from '../../library/testing.ts';
-import type { TestSite } from '../../library/testing-api.d.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePort, freePortBase } from '../support/free-port.ts';
 

@@ -72,7 +72,7 @@ it("types a site's operations, and its devices by their definition", () => {
     await device.switch('fan', 'on');
     for await (const { values } of site.devices.list<typeof hive>({ where: 'location=Orchard', limit: 5 }))
       expectTypeOf(values.weight).toEqualTypeOf<number | null | undefined>();
-    await site.alerts.add({ name: 'light', when: 'weight < 20', revision: 0 });
+    await site.alerts.add({ name: 'light', when: 'weight < 20' });
     await site.api.metricSettings.list();
     // @ts-expect-error The path needs the rule's name.
     await site.alerts.remove({});

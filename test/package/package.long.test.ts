@@ -55,7 +55,7 @@ async function expectWorking(executable: string): Promise<void> {
 }
 
 test('ships the data files and licenses, and neither tests nor TypeScript source', () => {
-  const declarations = ['core/device/definition/types.d.ts', 'library/api.d.ts', 'library/testing-api.d.ts'];
+  const declarations = ['index', 'shared', 'testing'].map((name) => `dist/library/${name}.d.ts`);
   expect(
     globSync(['test', '**/*.ts'], { cwd: installed, exclude: ['node_modules', 'library/examples'] }).sort(),
   ).toEqual(declarations);
@@ -203,7 +203,7 @@ function removeTests(checkout: string): void {
   rmSync(join(checkout, 'test'), { recursive: true });
   const file = join(checkout, 'package.json');
   const manifest = JSON.parse(readFileSync(file, 'utf8'));
-  const tools = ['@biomejs/biome', 'axe-core', 'fast-check', 'playwright-core', 'typescript', 'vitest'];
+  const tools = ['@biomejs/biome', 'axe-core', 'fast-check', 'playwright-core', 'vitest'];
   const peers = ['@automerge/automerge', '@grafana/data', 'loro-crdt', 'oidc-provider', 'yjs'];
   for (const name of [...tools, ...peers]) delete manifest.devDependencies[name];
   writeFileSync(file, JSON.stringify(manifest));

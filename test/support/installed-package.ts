@@ -48,6 +48,7 @@ export async function installLattice(
 ): Promise<string> {
   await mkdir(folder, { recursive: true });
   const flags = ['--prefix', folder, '--prefer-offline', '--no-audit', '--no-fund', ...(global ? ['--global'] : [])];
-  await runAsUser(folder, 'npm', 'install', ...flags, spec);
+  const { stderr } = await runAsUser(folder, 'npm', 'install', ...flags, spec);
+  if (spec.endsWith('.tgz') && /allow-?scripts/i.test(stderr)) throw new Error(`npm warns of the package: ${stderr}`);
   return join(folder, global ? 'bin' : 'node_modules/.bin', 'lattice');
 }

@@ -24,7 +24,7 @@ export function addSiteCommands(program: Command): void {
     )
     .option('--public-url <url>', 'address at which people open the console')
     .option('--trusted-proxy <address...>', 'IP addresses or ranges of reverse proxies; replaces the list')
-    .option('--allowed-origin <origin...>', 'web pages that may read history with a password; replaces the list')
+    .option('--allowed-origin <origin...>', 'web pages that may call the API with a password; replaces the list')
     .option('--dry-run', 'check the change and show what it would delete', false)
     .option('--yes', 'confirm a shorter retention', false)
     .details(`

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../base/bytes/index.ts';
 import { ERROR_CODES, type ErrorCode, type ErrorFacts, LatticeError } from '../../base/errors/index.ts';
 
 const text = z.string();
@@ -17,6 +16,15 @@ export const errorSchema = z.object({
   remedy: z.string().optional(),
   facts: factsSchema.optional().catch(undefined),
 });
+
+/** Not the one of core/base/bytes, which needs Buffer: browsers run this file too. */
+function tryParseJson(json: string): unknown {
+  try {
+    return JSON.parse(json);
+  } catch {
+    return undefined;
+  }
+}
 
 /** The error that a response body describes, or undefined if it has no known code. */
 export function errorOf(body: unknown): LatticeError | undefined {

@@ -24,7 +24,7 @@ const HINTS: Record<SettingName, string> = {
   retentionDays: 'The number of days to keep every reading, or "forever".',
   publicUrl: 'The address at which people open this console, such as https://farm.example/lattice.',
   trustedProxies: 'The IP addresses of your reverse proxies, separated by commas.',
-  allowedOrigins: 'Your own web pages that may read history with a password, such as https://app.example.',
+  allowedOrigins: 'Your own web pages that may call this site with a password, such as https://app.example.',
 };
 
 /** Sends only the edited fields, so that it keeps another operator's change to the others. */
