@@ -66,7 +66,7 @@ export interface SettingsState<S> {
 /** One device. `D` is the type of its `defineDevice` definition, and is not checked at run time. */
 export interface DeviceHandle<D = unknown> {
   readonly name: string;
-  /** Its state and latest values. Rejects with DEVICE_UNKNOWN. */
+  /** Its state and latest values. Rejects with ACCOUNT_NOT_FOUND if the user sees no such device. */
   get(options?: RequestOptions): Promise<DeviceInfo<ValuesOf<D>>>;
   /** Runs a method on the device, at most once, and resolves with its result. Rejects with a DEVICE_ code. */
   call<Name extends keyof MethodsOf<D> & string>(

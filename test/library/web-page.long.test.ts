@@ -5,6 +5,7 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { history } from '../../library/index.ts';
+import { bundleForBrowsers } from '../../scripts/library.ts';
 import { type Browser, launchBrowser } from '../dashboards/support/browser.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePort } from '../support/free-port.ts';
@@ -19,13 +20,15 @@ describeWithPeers('the web page of the manual', ['chromium'], () => {
   let browser: Browser;
   let page: Page;
   let origin: string;
+  let bundle: string;
   let login: { wsUrl: string; apiUrl: string; password: string };
   const server = createServer(({ url }, response) => {
     if (url === '/mqtt.js')
       return response.setHeader('content-type', 'text/javascript').end(read('node_modules/mqtt/dist/mqtt.esm.js'));
+    if (url === '/lattice.js') return response.setHeader('content-type', 'text/javascript').end(bundle);
     const example = /```js\n(.*?)```/s.exec(read('docs/web-pages.md'))![1]!;
     const script = url === '/' ? example.replace(/(?<=const login = ).*/, JSON.stringify(login)) : '';
-    const map = '<script type="importmap">{"imports":{"mqtt":"/mqtt.js"}}</script>';
+    const map = '<script type="importmap">{"imports":{"mqtt":"/mqtt.js","lattice-mesh":"/lattice.js"}}</script>';
     return response.setHeader('content-type', 'text/html').end(`${map}<body><script type="module">${script}</script>`);
   });
   const publish = (device: string, temperature: number) =>
@@ -40,10 +43,17 @@ describeWithPeers('the web page of the manual', ['chromium'], () => {
         ),
       [url, init] as const,
     );
+  /** Runs the body of an async function in the page, with `site` open. Resolves with its result, or with the error's code. */
+  const withSite = (user: object, body: string) =>
+    page.evaluate(`import('lattice-mesh').then(async ({ openSite }) => {
+      await using site = await openSite(${JSON.stringify(user)});
+      ${body}
+    }).catch((error) => error.code ?? String(error))`);
   const asUser = (password = login.password) => ({ headers: { authorization: basicAuthHeader('kiosk', password) } });
 
   beforeAll(async () => {
     [node, browser] = await Promise.all([TestNode.start(), launchBrowser()]);
+    bundle = (await bundleForBrowsers()).code;
     const port = await freePort();
     server.listen(port, '127.0.0.1');
     origin = `http://127.0.0.1:${port}`;
@@ -60,12 +70,14 @@ describeWithPeers('the web page of the manual', ['chromium'], () => {
   it('cannot read from a gateway by default', async () => {
     await page.goto(`${origin}/empty`);
     expect(await statusOf(`${login.apiUrl}/devices`, asUser())).toBe('blocked');
+    expect(await withSite(login, '')).toBe('UNREACHABLE');
   });
 
   it("shows its user's history and live readings once its origin is allowed", async () => {
     await node.json(`site set --allowed-origin ${origin}/`);
     await page.goto(origin);
     await page.getByText(/greenhouse-1 at .*: 21\.5/).waitFor();
+    await page.getByText('greenhouse-1 is online: 21.5').waitFor();
     await publish('safe', 8);
     await publish('greenhouse-1', 22);
     await page.getByText('greenhouse-1 now: 22').waitFor();
@@ -84,7 +96,7 @@ describeWithPeers('the web page of the manual', ['chromium'], () => {
     ]);
   });
 
-  it("needs a password, and gets neither other routes nor the console's login", async () => {
+  it("needs a password, and does not get the console's login", async () => {
     const session = new URL('/api/session', node.endpoints.console).href;
     expect(await statusOf(session, {})).toBe(200);
     await page.goto(`${origin}/empty`);
@@ -92,7 +104,26 @@ describeWithPeers('the web page of the manual', ['chromium'], () => {
     expect(await statusOf(`${login.apiUrl}/devices?all=true`, asUser())).toBe(200);
     expect(await statusOf(`${login.apiUrl}/devices`, asUser('wrong'))).toBe(401);
     expect(await statusOf(`${login.apiUrl}/devices`, { ...asUser(), credentials: 'include' })).toBe('blocked');
-    expect(await statusOf(`${login.apiUrl}/settings`, asUser())).toBe('blocked');
+  });
+
+  it("has its user's rights, except for keys and password hashes", async () => {
+    const operator = { apiUrl: login.apiUrl, username: node.endpoints.username, password: node.endpoints.password };
+    const label = "return (await site.device('greenhouse-1').label({ label: 'Süd' })).label";
+    await page.goto(`${origin}/empty`);
+    expect(await withSite({ ...login, password: 'wrong' }, '')).toBe('AUTH_FAILED');
+    expect(await withSite(login, "await site.device('safe').get()")).toBe('ACCOUNT_NOT_FOUND');
+    expect(await withSite(login, label)).toBe('OUT_OF_SCOPE');
+    expect(await withSite(operator, label)).toBe('Süd');
+    expect(await withSite(operator, "await site.alerts.remove({ name: 'none' })")).toBe('ALERT_RULE_UNKNOWN');
+    expect(await withSite(operator, 'await site.api.admin.accounts()')).toBe('REFUSED_FOR_SAFETY');
+  });
+
+  it("cannot make a change by a form's POST, to which a browser may add a remembered password", async () => {
+    const authorization = basicAuthHeader(node.endpoints.username, node.endpoints.password);
+    const post = (headers: object) =>
+      fetch(`${login.apiUrl}/automations/none/pause`, { method: 'POST', headers: { authorization, ...headers } });
+    for (const from of [origin, 'null']) expect((await post({ origin: from })).status).toBe(403);
+    expect((await post({})).status).toBe(404);
   });
 
   it('is blocked at another origin, and again once the list is emptied', async () => {
