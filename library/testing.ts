@@ -12,6 +12,8 @@ export interface SiteOptions {
   name?: string | undefined;
   /** The first of ten consecutive ports. Default: any that are free. */
   portBase?: number | undefined;
+  /** A site file, or a folder with a site.yaml, to apply before the site is returned. */
+  apply?: string | undefined;
 }
 
 /** The options that `connect` needs. */
@@ -71,7 +73,7 @@ export async function startSite(options: SiteOptions = {}): Promise<TestSite> {
   }
 }
 
-async function startOn(portBase: number, { name = 'home' }: SiteOptions): Promise<TestSite> {
+async function startOn(portBase: number, { name = 'home', apply }: SiteOptions): Promise<TestSite> {
   const folder = mkdtempSync(join(tmpdir(), 'lattice-test-'));
   const dataDir = join(folder, 'site');
   const commands: Running[] = [];
@@ -99,7 +101,15 @@ async function startOn(portBase: number, { name = 'home' }: SiteOptions): Promis
 
   const fail = (error: unknown): Promise<never> => stop().then(() => Promise.reject(error));
 
-  const node = start(['serve', '--site', name, '--port-base', String(portBase), '--json']);
+  const node = start([
+    'serve',
+    '--site',
+    name,
+    '--port-base',
+    String(portBase),
+    '--json',
+    ...(apply ? ['--apply', apply] : []),
+  ]);
   const { brokers, gateways, username, password, console } = await readiness(node).catch(fail);
   const [{ host, port, wsPort }, { http }] = [...brokers, ...gateways] as [
     Endpoints['brokers'][0],

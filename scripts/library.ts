@@ -17,9 +17,19 @@ export function withoutSchemas(): Plugin {
     if (value.constructor !== Object) return undefined;
     if (!('isIdempotent' in value && 'path' in value))
       return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, reduced(each)]));
-    const { name, method, path, isIdempotent, timeoutMs, responseType, query, headers, body } = value as Operation;
-    const kept = { name, method, path, isIdempotent, timeoutMs, responseType, body: body && {} };
-    const all = { ...kept, query: keysOf(query), headers: keysOf(headers) };
+    const { name, method, path, isIdempotent, isDeduplicated, timeoutMs, responseType, query, body } =
+      value as Operation;
+    const all = {
+      name,
+      method,
+      path,
+      isIdempotent,
+      isDeduplicated,
+      timeoutMs,
+      responseType,
+      query: keysOf(query),
+      body: body && {},
+    };
     return Object.fromEntries(Object.entries(all).filter(([, each]) => each !== undefined));
   };
   const handler = async (file: string): Promise<string> =>

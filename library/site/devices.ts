@@ -22,7 +22,7 @@ export type AnyDefinition = DeviceDefinition<any, any, any, any>;
 type Parts<D> =
   D extends DeviceDefinition<infer M, infer S, infer Methods, infer Switch>
     ? {
-        values: { [Name in keyof M]?: Exclude<MetricValues<M>[Name], undefined> } & {
+        values: { [Name in keyof MetricValues<M>]?: Exclude<MetricValues<M>[Name], undefined> } & {
           [Name in Exclude<Switch, keyof M>]?: boolean | null;
         };
         settings: S & { intervalMs: number };

@@ -118,6 +118,17 @@ describeWithPeers('the web page of the manual', ['chromium'], () => {
     expect(await withSite(operator, 'await site.api.admin.accounts()')).toBe('REFUSED_FOR_SAFETY');
   });
 
+  it('has locks, the KV store, shared state and consumers', async () => {
+    const backend = await node.json('user add app --prefix app/ --all-urls');
+    await page.goto(`${origin}/empty`);
+    const program = `await using held = await site.lock('app/door');
+      await site.kv.put('app/mode', 'eco');
+      await site.state.counter('app/visits').add(2);
+      for await (const { readings } of site.consume('page'))
+        return [held.isHeld(), (await site.kv.get('app/mode')).value, await site.state.counter('app/visits').get(), readings.length > 0];`;
+    expect(await withSite(backend, program)).toEqual([true, 'eco', 2, true]);
+  });
+
   it("cannot make a change by a form's POST, to which a browser may add a remembered password", async () => {
     const authorization = basicAuthHeader(node.endpoints.username, node.endpoints.password);
     const post = (headers: object) =>
