@@ -71,11 +71,11 @@ export async function bundleScript(): Promise<{ code: string; moduleIds: string[
   return output[0];
 }
 
-/** A module of core/operations with only each operation's method and path, which keeps zod and the schemas out of the browser. */
+/** A module of core/operations with only its numbers and each operation's method and path, which keeps zod and the schemas out of the browser. */
 async function routesOnly(file: string): Promise<string> {
   const exported: Record<string, object> = await import(pathToFileURL(file).href);
   return Object.entries(exported)
-    .filter(([, area]) => Object.values(area).some((op) => op?.console))
+    .filter(([, area]) => typeof area === 'number' || Object.values(area).some((op) => op?.console))
     .map(([name, area]) => `export const ${name} = ${JSON.stringify(area, [...Object.keys(area), 'method', 'path'])};`)
     .join('\n');
 }
