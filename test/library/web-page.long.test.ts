@@ -125,7 +125,7 @@ describeWithPeers('the web page of the manual', ['chromium'], () => {
       await site.kv.put('app/mode', 'eco');
       await site.state.counter('app/visits').add(2);
       for await (const { readings } of site.consume('page'))
-        return [held.isHeld(), (await site.kv.get('app/mode')).value, await site.state.counter('app/visits').get(), readings.length > 0];`;
+        return [held.isHeld(), (await site.kv.get('app/mode')).value, await site.state.counter('app/visits').value(), readings.length > 0];`;
     expect(await withSite(backend, program)).toEqual([true, 'eco', 2, true]);
   });
 

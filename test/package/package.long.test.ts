@@ -18,6 +18,7 @@ import {
 import { TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { IS_FULL } from '../support/tier.ts';
+import { describeBackend } from './backend.ts';
 import { describeFirstDevice } from './first-device.ts';
 import { describeLibrary } from './library.ts';
 import { describeOwnDevice } from './own-device.ts';
@@ -162,6 +163,7 @@ test('runs the demo: replayed readings, console assets and forked simulators', a
 describeLibrary(project);
 describeUserTools(project);
 describeOwnDevice(project);
+describeBackend(project, () => lattice);
 describeFirstDevice(() => lattice);
 
 test('writes a shim bundle that runs on its own', async () => {
