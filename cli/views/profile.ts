@@ -15,7 +15,7 @@ export function matchesText({ matches, examples }: ProfileView): string {
 export function originTable({ profiles = [], origins = [] }: DeviceDetails): string {
   const rows = origins.map(({ kind, name, option, value, profile, overrides }) => [
     [kind, name, option].filter(Boolean).join(' '),
-    kind === 'sensor' ? '-' : oneLine(JSON.stringify(value), 80),
+    kind === 'sensor' ? (value ? 'on' : 'not on this Pi') : oneLine(JSON.stringify(value), 80),
     (profile ? `profile ${profile}` : 'the device') + (overrides[0] ? `, over ${overrides.join(', ')}` : ''),
   ]);
   return `Profiles: ${profiles.join(', ')}${rows[0] ? `\n\n${table(['SETTING', 'VALUE', 'FROM'], rows)}` : ''}`;

@@ -143,7 +143,7 @@ const originSchema = z
     kind: z.enum(['metric', 'shadow', 'sensor', 'program']),
     name: z.string(),
     option: z.string().optional().describe("A metric's option, such as `offset`, or the path inside a shadow setting."),
-    value: z.json(),
+    value: z.json().describe('For a sensor, whether the Pi has it.'),
     profile: z.string().optional().describe("The profile that it comes from. Absent if it is the device's own."),
     overrides: z.array(z.string()).describe('The other matching profiles that set it.'),
   })

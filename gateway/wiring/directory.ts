@@ -1,6 +1,7 @@
 import type { AccountDirectory, Sees } from '../../core/auth/index.ts';
 import { LatticeError, otherSiteAdvice } from '../../core/base/errors/index.ts';
 import { matchesPattern, nearNames } from '../../core/history/index.ts';
+import type { Profile } from '../../core/operations/profiles.ts';
 import { factsOfListed } from '../../core/protocol/devices/listing.ts';
 import { type DeviceFacts, isProbe, type MetricSetting, matchesWhere } from '../../core/protocol/index.ts';
 import type { SilenceLimit } from '../../core/protocol/liveness/index.ts';
@@ -172,6 +173,7 @@ export function deviceDirectory(
       return fields === undefined ? limitsOf(entry).whole : limitsOf(entry).device(fields);
     },
     limitsOf,
+    profiles: () => fleet.state.profiles.all,
     settingOf: (device, metric) => fleet.state.settings.latest(`${ownSite}/${device}`)?.settings.get(metric),
     labels,
     entryIn,
@@ -230,6 +232,7 @@ export interface DeviceDirectory {
   limitsOf: (entry: DeviceEntry) => DeviceLimits;
   /** Also of a device that has not reported. */
   settingOf: (device: string, metric: string) => MetricSetting | undefined;
+  profiles: () => readonly Profile[];
   labels: LabelMirror;
   /**
    * Maps a device's present name to the name in its login and topics. Any other name is returned as it is. `site` defaults to this site.

@@ -1,5 +1,6 @@
 import type { Sees } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Profile } from '../../core/operations/profiles.ts';
 import { type Amount, amountOf } from '../../core/protocol/amounts.ts';
 import { type Selector, selects } from '../../core/protocol/devices/selector.ts';
 import type { Reference } from '../../core/protocol/expression/index.ts';
@@ -18,6 +19,7 @@ import {
 } from '../../core/protocol/units/limits.ts';
 import type { Plan } from '../collections/index.ts';
 import { limitUnitOf, own } from '../devices/registry/quantity.ts';
+import { byPrecedence, selectorOf, settingsOf } from '../metrics/index.ts';
 import type { Services } from './services.ts';
 
 type Parts = Pick<Services, 'settings' | 'devices'>;
@@ -224,6 +226,10 @@ export class TypedLimits {
         if (unit && !(isReported && own(entry.units, metric))) return { units: { [metric]: unit } };
         return isReported ? entry : [];
       });
+    // A rule may come before its devices, whose profile already knows the unit.
+    const profiles = having[0] ? [] : plannedProfiles({ ...this.#site, plan: this.#options.plan }, metric);
+    for (const unit of profiles.flatMap(({ metrics }) => own(metrics, metric)?.unit ?? []))
+      having.push({ units: { [metric]: unit } });
     if (having.length === 0 && !mayGuess && !metricOf(metric.replace('any ', ''))) return [];
     return [...new Set((having.length > 0 ? having : [undefined]).flatMap((each) => limitUnitOf(metric, each) || []))];
   }
@@ -260,7 +266,20 @@ export function plannedSetting(
   metric: string,
 ) {
   const planned = plan?.after<MetricSetting>('metrics').get(`${device}:${metric}`.normalize());
-  return planned ?? devices.settingOf(device, metric);
+  const inherited = (plan ? plannedProfiles({ devices, plan }, metric) : [])
+    .filter((profile) => selects(selectorOf(profile), device, devices.factsOf(device)))
+    .flatMap((profile) => settingsOf(profile).flatMap(([name, setting]) => (name === metric ? setting : [])));
+  const given = planned ?? devices.settingOf(device, metric);
+  return inherited.length === 0 ? given : (Object.assign({}, ...inherited.reverse(), given) as MetricSetting);
+}
+
+/** The profiles that have settings for a metric once a site file is applied, or else at present. The one that wins comes first. */
+function plannedProfiles(
+  { devices, plan }: Pick<Services, 'devices'> & Pick<Options, 'plan'>,
+  metric: string,
+): Profile[] {
+  const all = plan ? [...plan.after<Profile>('profiles').values()] : devices.profiles();
+  return all.filter(({ metrics }) => own(metrics, metric)).sort(byPrecedence);
 }
 
 const shownUnit = (unit: string | undefined, role: Role | undefined) =>

@@ -23,6 +23,7 @@ export const BENCHMARKS: Record<string, string> = {
   outage: 'draining a backlog after a store outage',
   polling: 'CPU and takeover time of Modbus polling',
   postgres: 'rate, lag and CPU of a PostgreSQL copy',
+  profiles: 'records and CPU of a profile for 50,000 devices',
   queries: 'time and memory of large queries',
   replicated: 'throughput and failover with --ack replicated',
   scaling: 'cost of a site on the embedded and on external engines',

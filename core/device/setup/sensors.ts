@@ -116,11 +116,17 @@ function fits(sensors: readonly string[]): boolean {
 export const enabledSensors = (bootConfig: string): string[] =>
   blockOf(bootConfig).flatMap((line) => sensorOf(line) ?? []);
 
+/** Whether a list has this sensor, however its name and place are spelled. */
+export const hasSensor = (sensors: readonly string[], sensor: string): boolean =>
+  sensors.some((each) => each !== 'none' && driverOf(each) === driverOf(sensor) && placeOf(each) === placeOf(sensor));
+
+/** The sensors and buses among the items that a Pi reports, without those that this version does not know. */
+export const sensorsIn = (items: readonly { kind: string; name: string }[]): string[] =>
+  items.flatMap((item) => (/^(sensor|bus)$/.test(item?.kind) && fits([item.name]) ? item.name : []));
+
 /** Adds sensors to those of a Pi. `displaced` are those whose pin or address a new one takes. After `none`, all are displaced. */
 export function addSensors(present: readonly string[], added: readonly string[]) {
-  const isAdded = (old: string): boolean =>
-    added.some((each) => each !== 'none' && driverOf(each) === driverOf(old) && placeOf(each) === placeOf(old));
-  const others = present.filter((old) => !isAdded(old));
+  const others = present.filter((old) => !hasSensor(added, old));
   const displaced = others.filter((old) => added.includes('none') || !fits([old, ...added]));
   return { sensors: [...others.filter((old) => !displaced.includes(old)), ...added], displaced };
 }

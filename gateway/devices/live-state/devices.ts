@@ -15,7 +15,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import { migrateFreshness } from '../../../migrations/freshness.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
-import type { MetricSettings } from '../../metrics/index.ts';
+import { type MetricSettings, settingsOf } from '../../metrics/index.ts';
 import { type BatteryScale, isBareBattery } from '../../series/index.ts';
 import {
   type Arrival,
@@ -136,8 +136,8 @@ export class SharedDevices {
         if (leaf.startsWith(ROLE_PREFIX)) note(leaf.slice(ROLE_PREFIX.length), undefined, value as FieldRole);
       }
     }
-    for (const key of this.#settings.keys())
-      for (const [metric, setting] of this.#settings.latest(key)?.settings ?? [])
+    const own = this.#settings.keys().flatMap((key) => this.#settings.latest(key)?.settings ?? []);
+    for (const [metric, setting] of [...own, ...(this.#settings.profiles?.all ?? []).flatMap(settingsOf)])
         note(metric, setting, guessedKindOf(metric, setting.unit) === 'measurement' ? undefined : 'counter');
     return names;
   }

@@ -73,13 +73,15 @@ export class DeltaPublisher {
 
   #remind(): void {
     this.#told.clear();
-    this.#lookAtAll();
+    this.#lookAtAll(true);
   }
 
-  #lookAtAll(): void {
+  /** A device that has never used its shadow may have no client for it, so it is not reminded of its profiles' settings. */
+  #lookAtAll(isReminder = false): void {
     const { site, shadows, profiles } = this.#options;
     for (const key of shadows.records.keys(site)) this.#lookAt(key);
-    for (const device of profiles?.settings().size ? profiles.devices() : []) this.#lookAt(`${site}/${device}`);
+    for (const device of profiles?.settings().size ? profiles.devices() : [])
+      if (!isReminder || !this.#documents.has(`${site}/${device}`)) this.#lookAt(`${site}/${device}`);
   }
 
   #lookAt(key: string, isChanged = false): void {

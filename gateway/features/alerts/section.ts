@@ -48,7 +48,7 @@ function declaredOf(rule: Omit<Declared, 'hysteresis'> & Settings): Declared {
 export const alertSections = (alerts: AlertService, site: Needs<'devices' | 'settings'>): Section[] => [
   section({
     key: 'rules',
-    follows: ['contacts', 'settings', 'metrics', 'labels'],
+    follows: ['contacts', 'settings', 'metrics', 'profiles', 'labels'],
     schema,
     max: ALERT_RULES_MAX,
     idOf: ({ name }) => name,

@@ -34,7 +34,7 @@ export function automationsSection(
   const built = new WeakMap<Declared, Promise<Rule | undefined>>();
   return section({
     key: 'automations',
-    follows: ['settings', 'metrics', 'labels'],
+    follows: ['settings', 'metrics', 'profiles', 'labels'],
     schema,
     max: AUTOMATIONS_MAX,
     idOf: ({ name }) => name,

@@ -46,7 +46,7 @@ export const energy = defineFeature({
 const metersSection = (site: Given) =>
   section({
     key: 'meters',
-    follows: ['metrics'],
+    follows: ['metrics', 'profiles'],
     schema: meterSchema.strict(),
     max: METERS_MAX,
     idOf: meterId,

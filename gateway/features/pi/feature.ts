@@ -20,13 +20,25 @@ import { auditedRequest } from '../../api/audit.ts';
 import type { ErrorHandler } from '../../api/errors.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
-import { setupRoutes } from './setup.ts';
+import { giveProfileSensors } from './profile-sensors.ts';
+import { piSetups, setupRoutes } from './setup.ts';
 import { INSTALL_TOKENS, installTokens } from './tokens.ts';
 
 const REQUESTS_MAX = 32;
 const RETRY_MS = 1_000;
 
-const NEEDS = ['admin', 'authenticator', 'broker', 'collections', 'deps', 'devices', 'fleet'] as const;
+const NEEDS = [
+  'admin',
+  'authenticator',
+  'broker',
+  'cluster',
+  'collections',
+  'deps',
+  'devices',
+  'fleet',
+  'shards',
+  'state',
+] as const;
 type Given = Needs<(typeof NEEDS)[number]>;
 
 /** Installs the shim on a running Pi, by a line that its owner pastes there. */
@@ -34,6 +46,8 @@ export const pi = defineFeature({ name: 'pi', needs: NEEDS, start });
 
 const tokensOf = ({ collections, clock, config }: Needs<'collections'>) =>
   installTokens(collections.of(INSTALL_TOKENS), clock, config.siteKey);
+
+const setupsOf = (site: Given) => piSetups(site, (login) => tokensOf(site).has(login));
 
 /** A lock-out's notice outlives its undo, so it voids an earlier line even if no gateway had a quorum, or ran, between the two. */
 export async function voidInstallLine(site: Needs<'collections'>, { act, details }: AuditNotice): Promise<void> {
@@ -50,10 +64,11 @@ function start(site: Given): Running {
   };
   directory.onChange(followLockOut);
   for (const login of directory.lockOuts.keys()) followLockOut(login);
+  const stopGiving = giveProfileSensors(site, setupsOf(site));
   return {
     routes: (app) => routes(app, site),
     tokens: (read) => tokensOf(site).list(read, directory),
-    stop: () => stopped.abort(),
+    stop: () => [stopped.abort(), stopGiving()],
   };
 }
 
@@ -89,7 +104,7 @@ function routes(app: FastifyInstance, parts: Given): void {
     }
   };
 
-  setupRoutes(route, parts, (login) => tokens().has(login));
+  setupRoutes(route, parts, setupsOf(parts));
   route(PI.sensors, ({ query }) => {
     overlaysOf(query.check?.match(/[^,]+/g) ?? []);
     return sensorNames();

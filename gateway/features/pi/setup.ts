@@ -6,6 +6,7 @@ import {
   SETUP_REPORT,
   SETUP_SETTING,
   type SetupReport,
+  type SignedChange,
   sealChange,
   signedChangesIn,
 } from '../../../core/device/setup/index.ts';
@@ -21,8 +22,10 @@ const usage = (text: string): LatticeError => new LatticeError('USAGE', text);
 
 type Given = Needs<'admin' | 'devices' | 'fleet'>;
 
+export type PiSetups = ReturnType<typeof piSetups>;
+
 /** Reads and changes a Pi's sensors and inputs, through its shadow. */
-export function setupRoutes(route: Route, parts: Given, hasInstallLine: (login: string) => Promise<boolean>): void {
+export function piSetups(parts: Given, hasInstallLine: (login: string) => Promise<boolean>) {
   const { config, devices, fleet, admin } = parts;
   const { site } = config;
 
@@ -73,15 +76,16 @@ export function setupRoutes(route: Route, parts: Given, hasInstallLine: (login: 
     return { setup, queue, shadowVersion };
   }
 
-  route(PI.setup, async ({ params }) => {
-    const found = await read(devices.inPath(params));
-    return found.setup === undefined ? found : found.setup;
-  });
-  route(PI.change, async ({ params, body: { signed, ...options }, user }, request) => {
+  /** The shadow update that queues a change after those that `read` found. Throws USAGE. */
+  async function changed(
+    name: string,
+    found: Awaited<ReturnType<typeof read>>,
+    options: SetupOptions,
+    signed?: SignedChange,
+  ) {
     // Loaded on demand, since it brings the Modbus code along.
     const { changeOf } = await import('../../../core/device/setup/change.ts');
-    const name = devices.inPath(params);
-    const { unavailable, setup, queue, shadowVersion } = await read(name);
+    const { unavailable, setup, queue, shadowVersion } = found;
     if (setup === undefined) throw usage(unavailable);
     const { device, version } = setup.next;
     if (signed && Object.keys(options).length > 0) throw usage('Give either `signed` or options.');
@@ -93,7 +97,24 @@ export function setupRoutes(route: Route, parts: Given, hasInstallLine: (login: 
       throw usage(`The change does not fit into the shadow. ${remedy}.`);
     }
     const update = { state: { desired: { [SETUP_SETTING]: changes } }, version: shadowVersion };
-    const details = { site, device: name, version, signature: change.signature, ...namesIn(options) };
+    return { device, version, signature: change.signature, update };
+  }
+  return { read, changed };
+}
+
+export function setupRoutes(
+  route: Route,
+  { config: { site }, devices, fleet, admin }: Given,
+  { read, changed }: PiSetups,
+): void {
+  route(PI.setup, async ({ params }) => {
+    const found = await read(devices.inPath(params));
+    return found.setup === undefined ? found : found.setup;
+  });
+  route(PI.change, async ({ params, body: { signed, ...options }, user }, request) => {
+    const name = devices.inPath(params);
+    const { device, version, signature, update } = await changed(name, await read(name), options, signed);
+    const details = { site, device: name, version, signature, ...namesIn(options) };
     await auditedRequest(admin, request, details, async () => fleet.shadows.desire(site, device, update, user));
     return { version };
   });

@@ -5,6 +5,7 @@ import { APP_TRACK, FIRMWARE_TRACK } from '../../../core/device/updates/index.ts
 import { type Profile, profileSchema, type TypedProfile } from '../../../core/operations/profiles.ts';
 import { mergePatch, parseShadowRequest } from '../../../core/protocol/index.ts';
 import { SHADOW_BYTES_MAX } from '../../../core/protocol/shadow/document.ts';
+import type { Plan } from '../../collections/index.ts';
 import { compileFormula, type Formula, selectorOf, settingsOf } from '../../metrics/index.ts';
 import { type Needs, TypedLimits } from '../../wiring/index.ts';
 import { checkFormula, FORMULAS_MAX, unitOf } from '../metrics/site-formulas.ts';
@@ -20,7 +21,7 @@ export function checkedProfile(
   site: Needs<'devices' | 'settings' | 'state'>,
   given: TypedProfile,
   known: Profile | undefined,
-  typing: { user: string; storedUnits?: boolean | undefined },
+  typing: { user: string; storedUnits?: boolean | undefined } | { plan: Plan },
 ): Profile {
   const { everyKey } = site.state.settings;
   const formulas = new Map<string, Formula>();

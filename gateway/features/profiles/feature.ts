@@ -43,6 +43,7 @@ export const profiles = defineFeature({ name: 'profiles', needs: NEEDS, start })
 function start(site: Given): Running {
   const { config, clock, log, cluster, collections, shards, state } = site;
   const inTurn = serial();
+  let applying = Promise.resolve();
   // Always copies the newest records, so that it does not matter which gateway does it, or how often.
   const copy = (): Promise<unknown> =>
     inTurn(async () => {
@@ -52,7 +53,9 @@ function start(site: Given): Running {
       );
       const write = (ms: number) =>
         [...names].filter((name) => state.profiles.write(name, all.get(name), ms)).length > 0;
-      return { applied: state.settings.dated(write) };
+      // An earlier turn may have copied this change too, and still be waiting for it to apply.
+      applying = Promise.all([applying.catch(() => {}), state.settings.dated(write)]).then(() => {});
+      return { applied: applying };
     }).then(({ applied }) => applied);
   const records = collections.add(new Collection(PROFILE_RECORDS, { ...collections.deps, onCommit: copy }));
 
@@ -96,7 +99,7 @@ function start(site: Given): Running {
         max: PROFILES_MAX,
         idOf: ({ name }) => name,
         read: async () => [...(await records.read()).records.values()],
-        check: async (profile, plan) => checkedProfile(site, profile, await records.get(profile.name), plan),
+        check: async (profile, plan) => checkedProfile(site, profile, await records.get(profile.name), { plan }),
         write: (profile, call) => call(PROFILES.set, { body: { ...profile, storedUnits: true } }),
         remove: ({ name }, call) => call(PROFILES.remove, { params: { name } }),
       }),

@@ -1,4 +1,6 @@
 import type { Sees } from '../../../core/auth/index.ts';
+import { SETUP_REPORT, type SetupReport } from '../../../core/device/setup/index.ts';
+import { hasSensor, sensorsIn } from '../../../core/device/setup/sensors.ts';
 import type { DeviceDetails, ValueOrigin } from '../../../core/operations/device-view.ts';
 import type { Profile } from '../../../core/operations/profiles.ts';
 import { deviceKey, isObject, type Json } from '../../../core/protocol/index.ts';
@@ -20,6 +22,12 @@ export function originsOf(
   const inForce = state.settings.latest(key)?.settings;
   const found = new Map<string, ValueOrigin>();
   const own = { shadow: fleet.shadows.own(config.site, devices.ownName(device)) } as Partial<Profile>;
+  const report = fleet.shadows.get(config.site, devices.ownName(device))?.state.reported?.[SETUP_REPORT] as
+    | SetupReport
+    | undefined;
+  const present = Array.isArray(report?.items) ? sensorsIn(report.items) : undefined;
+  const listed = profiles.flatMap(({ sensors = [] }) => sensors);
+  own.sensors = present?.filter((each) => each !== 'i2c' && !hasSensor(listed, each));
   for (const source of [own, ...profiles]) {
     const { name: profile, shadow = {}, sensors = [], program } = source;
     const add = (kind: ValueOrigin['kind'], name: string, option: string | undefined, value: Json): void => {
@@ -35,7 +43,7 @@ export function originsOf(
       for (const [option, value] of Object.entries(setting))
         if (Object.hasOwn(inForce?.get(metric) ?? {}, option)) add('metric', metric, option, value as Json);
     for (const [name, value] of Object.entries(shadow)) if (!RESERVED.includes(name)) addShadow(name, value);
-    for (const sensor of sensors) add('sensor', sensor, undefined, true);
+    if (present) for (const sensor of sensors) add('sensor', sensor, undefined, hasSensor(present, sensor));
     if (program) add('program', '', undefined, program.name);
   }
   const all = [...found].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, each]) => each);

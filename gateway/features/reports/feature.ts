@@ -129,7 +129,7 @@ const idOf = ({ contact, site, device, metric }: Pick<ReportMail, 'contact'> & R
 const mailsSection = (site: Given, mails: ReportMails) =>
   section({
     key: 'monthlyEmails',
-    follows: ['contacts', 'settings', 'metrics'],
+    follows: ['contacts', 'settings', 'metrics', 'profiles'],
     schema: REPORTS.addMail.body.omit({ mayWait: true }),
     max: MAILS_MAX,
     idOf,

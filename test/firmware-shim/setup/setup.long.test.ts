@@ -58,6 +58,24 @@ describe("a change of a Pi's sensors and inputs", () => {
     expect(shown).toMatch(/^level +42/m);
   });
 
+  it("follows a profile, which leaves the Pi's own sensors alone", async () => {
+    await node.cli('profile set hive --device hive-* --sensors bme280,dht22@17');
+    const pi = await startPi('hive-1');
+    const has = (...names: string[]) =>
+      eventually(async () => {
+        const { items, changes } = await stateOf('hive-1');
+        expect([items.map((item) => item.name).sort(), changes.at(-1)?.state]).toEqual([names, 'applied']);
+      }, 20_000);
+    await has('bme280', 'dht22@17', 'i2c');
+    expect(pi.read(BOOT_CONFIG)).toContain('dtoverlay=dht11,gpiopin=17');
+    await node.cli('device set hive-1 --sensors ds18b20');
+    expect(await node.cli('device show hive-1')).toMatch(
+      /sensor bme280 +on +profile hive\n.*sensor ds18b20 +on +the device/s,
+    );
+    await node.cli('profile remove hive');
+    await has('ds18b20', 'i2c');
+  });
+
   it('is refused if it is unsigned, altered, replayed, for another Pi, or signed with another key', async () => {
     const [pi] = await Promise.all([startPi('one'), startPi('two')]);
     await node.cli('device set one --command', `a=touch ${pi.root}/ran`);

@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { MqttClient } from 'mqtt';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connect } from '../../../server/served-node.ts';
@@ -100,6 +102,31 @@ it("sends a profile's shadow settings, and withdraws them", async () => {
     const { state, inherited } = await json('shadow get fan-1');
     expect([state, inherited]).toEqual([{ reported: desired }, []]);
   });
+});
+
+it("lets a rule use the unit of a profile's metric before any device has reported", async () => {
+  await json('metric set silo-* fill --unit kg');
+  await site.node.cli('alert add full --device silo-* --when', 'fill > 2000 g');
+  expect(JSON.stringify(await json('alert list'))).toContain('"when":"fill > 2"');
+});
+
+it('is applied from a site file, whose export then differs in nothing', async () => {
+  const file = join(site.node.dataDir, 'cold.yaml');
+  const metrics = '{ temperature: { max: 50 °F }, dew: { formula: "dew_point(temperature, humidity)" } }';
+  writeFileSync(file, `profiles:\n  - { name: cold, devices: [cold-*], metrics: ${metrics} }\n`);
+  await site.node.cli(`apply ${file}`);
+  expect((await json('profile show cold')).metrics).toMatchObject({ temperature: { max: 10 }, dew: { unit: '°C' } });
+  await site.node.cli(`apply ${file} --dry-run`);
+  writeFileSync(file, await site.node.cli('site export'));
+  await site.node.cli(`apply ${file} --dry-run`);
+});
+
+it("reads another device, once the brokers know to hide that from a user who may not see it", async () => {
+  await json('user add keeper --role reader --device shed-*');
+  await json('metric add shed-* gain --formula level+level@yard');
+  await report('yard', { level: 5 });
+  expect(await report('shed-1', { level: 7 })).toEqual({ level: 7, gain: 12 });
+  expect(JSON.stringify(await json('data delete --device shed-1 --metric level --dry-run'))).toContain('gain');
 });
 
 it.each([

@@ -17,6 +17,7 @@ import { kindOf } from './credentials.tsx';
 import { HistoryCard } from './history.tsx';
 import { LogCard } from './logs.tsx';
 import { MetricsCard, useMetricViews } from './metrics.tsx';
+import { OriginsCard } from './origins.tsx';
 import { DeviceProblems } from './problems.tsx';
 import { Rejections } from './rejections.tsx';
 import { Summary } from './row-parts.tsx';
@@ -141,6 +142,7 @@ export function DevicePage({ site, name, tab: part }: { site: string; name: stri
               {poll && <p>{`Read every ${exactDuration(poll.everyMs)} from ${poll.source}`}</p>}
             </div>
           </Card>
+          <OriginsCard name={name} views={views.data} />
           {hasSetup && <SetupCard params={params} resource={setup} />}
           <MetricsCard
             params={params}

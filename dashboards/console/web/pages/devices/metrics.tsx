@@ -196,14 +196,17 @@ function conversionOf(view: MetricView, option: string): Conversion | undefined 
   return option === 'min' || option === 'max' ? displayOf(view) : undefined;
 }
 
+export function settingText(view: MetricView | undefined, option: string, value: unknown): string {
+  const unit = view && conversionOf(view, option);
+  if (option === 'sentIn') return `sent in ${value}`;
+  if (option === 'maxAgeMs') return `inputs at most ${exactDuration(Number(value))} old`;
+  return `${option} ${unit ? `${unit.field(Number(value))} ${unit.symbol}`.trimEnd() : JSON.stringify(value)}`;
+}
+
 function settingsText(view: MetricView): string {
-  const texts = Object.entries(view.settings).map(([option, value]) => {
-    const unit = conversionOf(view, option);
-    if (option === 'sentIn') return `sent in ${value}`;
-    if (option === 'maxAgeMs') return `inputs at most ${exactDuration(Number(value))} old`;
-    return `${option} ${unit ? `${unit.field(Number(value))} ${unit.symbol}`.trimEnd() : JSON.stringify(value)}`;
-  });
-  return texts.join(', ');
+  return Object.entries(view.settings)
+    .map(([option, value]) => settingText(view, option, value))
+    .join(', ');
 }
 
 function AdjustDialog(props: {
