@@ -42,7 +42,7 @@ await runIn(tmpdir(), 'bench-profiles', async (folder) => {
   const records = async () => {
     await sleep(5_000);
     const { state } = await callSite({ data: site.dataDir }, GATEWAY.status);
-    return { docs: state.docs, keys: (await site.command('kv', 'list', '')).split('\n').length };
+    return { docs: state.docs, keys: (await json('kv', 'get', 'lattice/', '--prefix')).keyValues.length };
   };
 
   await round();

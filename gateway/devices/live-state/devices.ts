@@ -136,9 +136,9 @@ export class SharedDevices {
         if (leaf.startsWith(ROLE_PREFIX)) note(leaf.slice(ROLE_PREFIX.length), undefined, value as FieldRole);
       }
     }
-    const own = this.#settings.keys().flatMap((key) => this.#settings.latest(key)?.settings ?? []);
+    const own = [...this.#settings.keys()].flatMap((key) => [...(this.#settings.latest(key)?.settings ?? [])]);
     for (const [metric, setting] of [...own, ...(this.#settings.profiles?.all ?? []).flatMap(settingsOf)])
-        note(metric, setting, guessedKindOf(metric, setting.unit) === 'measurement' ? undefined : 'counter');
+      note(metric, setting, guessedKindOf(metric, setting.unit) === 'measurement' ? undefined : 'counter');
     return names;
   }
 

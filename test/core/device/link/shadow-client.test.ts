@@ -22,6 +22,7 @@ type Settings = typeof DEFAULTS;
  */
 class World {
   agreed: Desired | undefined;
+  inherited: ShadowState | undefined;
   reported: ShadowState = {};
   settings!: SettingsFile<Settings>;
   readonly offered: Settings[] = [];
@@ -55,7 +56,7 @@ class World {
       site: 'home',
       clock: this.clock,
       shared: { isWhole: true, state: { onChange } as never },
-      shadows: { get: () => this.#document(), records: { keys: () => ['home/pi'] } as never },
+      shadows: { isLoaded: true, get: () => this.#document(), records: { keys: () => ['home/pi'] } as never },
       isOwner: () => true,
       isOffline: () => !this.isOnline,
       publish: async (topic, payload) => {
@@ -127,7 +128,7 @@ class World {
 
   #document() {
     const reported = { state: this.reported, changedMs: {} };
-    return documentOf({ agreed: this.agreed, waiting: new Map(), reported, nowMs: 0 });
+    return documentOf({ agreed: this.agreed, inherited: this.inherited, waiting: new Map(), reported, nowMs: 0 });
   }
 }
 
@@ -206,4 +207,14 @@ it('gets a deletion that a gateway did not send before its restart, or failed to
   world.isPublishFailing = false;
   await world.settle();
   expect(world.settings.current).toEqual(DEFAULTS);
+});
+
+it("drops a profile's setting that it has lost, though it has no desired state of its own", async () => {
+  const world = await World.start();
+  for (const inherited of [{ mode: 'eco' }, {}]) {
+    world.inherited = inherited;
+    world.connect(true);
+    await world.settle();
+    expect(world.settings.current).toEqual({ ...DEFAULTS, ...inherited });
+  }
 });

@@ -121,7 +121,7 @@ it('is applied from a site file, whose export then differs in nothing', async ()
   await site.node.cli(`apply ${file} --dry-run`);
 });
 
-it("reads another device, once the brokers know to hide that from a user who may not see it", async () => {
+it('reads another device, once the brokers know to hide that from a user who may not see it', async () => {
   await json('user add keeper --role reader --device shed-*');
   await json('metric add shed-* gain --formula level+level@yard');
   await report('yard', { level: 5 });
