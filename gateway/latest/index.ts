@@ -3,3 +3,4 @@ export { LatestFeed } from './feed.ts';
 export type { Delivery, Interest, Policy, Reading, RulesState, Subscriber, Values } from './subscriber.ts';
 export { CACHED_DEVICES_MAX, type Subscription } from './subscription.ts';
 export type { Waiting } from './waiting.ts';
+export { storedHistory, windowTraits } from './site-windows.ts';

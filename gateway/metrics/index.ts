@@ -5,3 +5,4 @@ export { compileFormula, corrected, type Formula, FormulaBook, resultOf } from '
 export { byPrecedence, Profiles, selectorOf, settingsOf } from './profiles.ts';
 export { type Input, Samples } from './samples.ts';
 export { CLEAR_ALL, type DeviceChange, inputsOf, MetricSettings } from './settings.ts';
+export { WINDOWS_MAX, Windows, type WindowsOptions, type WindowValue } from './windows.ts';

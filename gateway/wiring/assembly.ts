@@ -10,7 +10,9 @@ import type { ConsensusConfig } from '../cluster/bootstrap/index.ts';
 import { Collections, type Declaration } from '../collections/index.ts';
 import { brokersOf, type GatewayConfig } from '../config.ts';
 import { SharedStore } from '../devices/live-state/index.ts';
-import { LatestFeed } from '../latest/index.ts';
+import { LatestFeed, storedHistory, windowTraits } from '../latest/index.ts';
+import { Windows } from '../metrics/index.ts';
+import { shardOf } from '../../core/protocol/index.ts';
 import { asGroup, copyTargets, createStore } from '../outputs/index.ts';
 import { NameClaims, scratchStore } from '../pipeline/ingest/index.ts';
 import { SiteInspector } from '../pipeline/trace/index.ts';
@@ -158,10 +160,20 @@ export async function assemble(options: AssemblyOptions): Promise<Assembly> {
   noteMarkedSince(known);
   fleet.followClockSteps();
   const isTaken = (name: string, sinceMs: number): boolean => names.moveOnto(name, sinceMs) !== undefined;
-  const latest = new LatestFeed({ site: config.site, clock, entryOf: devices.entry, isTaken, log });
+  const history = storedHistory({ ...config, clock }, readings);
+  const windows = new Windows({
+    clock,
+    history,
+    timeZone: () => settings.current.timeZone,
+    traitsOf: (device, field) => windowTraits(field, devices.entry(device)),
+    isLocal: (device) => ownership.mayOwn(devices.live(device)?.shard ?? shardOf(config.site, devices.ownName(device))),
+  });
+  state.settings.onChange((key) => windows.refill(key.slice(config.site.length + 1)));
+  const latest = new LatestFeed({ site: config.site, clock, entryOf: devices.entry, isTaken, log, windows });
+  readings.live.onOlder = (batch, index) => latest.noteOlder(batch, index);
   readings.live.onNewest.push((batch, index) => latest.note(batch, index));
   readings.onShardsLost.push((lost) => latest.forget(lost));
-  features.add({ onEdit: (event) => latest.onEdit(event) });
+  features.add({ onEdit: (event) => latest.onEdit(event), close: () => history.close() });
 
   const shards = await ShardParts.open({ ...early, cluster, shared: state.shared, client: broker.client });
   ownership.subscribe(shards);

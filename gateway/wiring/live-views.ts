@@ -22,6 +22,8 @@ export class LiveViews {
   readonly sink: IntakeOptions['registry'];
   /** Called with each reading that is its device's newest. */
   readonly onNewest: ((batch: ReadingBatch, index: number) => void)[] = [];
+  /** Called with each other reading. */
+  onOlder: ((batch: ReadingBatch, index: number) => void) | undefined;
   readonly #decoded: DecodedPublisher;
 
   constructor(options: ReadingsOptions, table: SeriesTable) {
@@ -33,6 +35,7 @@ export class LiveViews {
       onAvailability: (device) => this.discovery.noteValues(device, 0),
       beforeToggle: (device) => this.discovery.noteToggle(device),
       onSuperseded: (device, batch, index) => this.#decoded.noteSuperseded(device, batch, index),
+      onOlder: (batch, index) => this.onOlder?.(batch, index),
       onNewest: (device, change, batch, index) => {
         // First, since a reading can bring an offline device back online.
         devices.state?.noteValues(device, change);

@@ -70,6 +70,11 @@ export async function* holdsOf(pages: AsyncIterable<Summary[]> | Summary[][], no
   yield take(all.length);
 }
 
+/** The `untilMs` of one of these summaries. */
+export function heldUntilMs(all: Summary[], at: number, nowMs: number): number {
+  return Math.max(holdEndMs(all, at, nowMs), idleEndMs(all, at, nowMs) ?? -Infinity);
+}
+
 /** The time of a summary's last reading, if its readings are evenly spaced. */
 const lastMsOf = ({ timeMs, widthMs, count }: Summary): number => timeMs + widthMs - widthMs / count;
 const pauseMsAfter = (all: Summary[], at: number): number => all[at + 1]!.timeMs - lastMsOf(all[at]!);

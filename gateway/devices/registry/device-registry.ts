@@ -20,6 +20,8 @@ export interface RegistryListener {
   beforeToggle?(device: LiveDevice): void;
   /** Called after the device's newest reading is applied. `change` is a bit mask of CHANGE flags for what the reading changed. */
   onNewest?(device: LiveDevice, change: number, batch: ReadingBatch, index: number): void;
+  /** Called instead of `onNewest` with every other reading. */
+  onOlder?(batch: ReadingBatch, index: number): void;
   /** Called with a reading that arrived as live, but is older than some of the device's values. */
   onSuperseded?(device: LiveDevice, batch: ReadingBatch, index: number): void;
 }
@@ -87,6 +89,7 @@ export class DeviceRegistry {
         const rest = without(batch, index, superseded);
         this.noteBatch(rest, 0, rest.count);
         listener.onSuperseded?.(device, batch, index);
+        listener.onOlder?.(batch, index);
         continue;
       }
       if (isNewest && device.isToggledBy(batch, index)) listener.beforeToggle?.(device);
@@ -94,6 +97,7 @@ export class DeviceRegistry {
       const change = isNewest ? device.update(batch, index, heardMs) : device.fill(batch, index);
       if (change & CHANGE.names) listener.onDescribed?.(device);
       if (isNewest) listener.onNewest?.(device, change, batch, index);
+      else listener.onOlder?.(batch, index);
     }
     this.#limit();
   }
