@@ -134,7 +134,10 @@ export class WindowBuckets {
       this.#base -= dropped;
     }
     const at = this.#length++ * WIDTH;
-    this.#cells.fill(atMs, at, at + FIRST).fill(value, at + FIRST, at + COUNT).fill(0, at + COUNT, at + WIDTH);
+    this.#cells
+      .fill(atMs, at, at + FIRST)
+      .fill(value, at + FIRST, at + COUNT)
+      .fill(0, at + COUNT, at + WIDTH);
     this.#bucketEndMs = (Math.floor(atMs / this.stepMs) + 1) * this.stepMs;
   }
 
@@ -167,7 +170,8 @@ export class WindowBuckets {
       const widthMs = ((this.#at(bucket, LAST_MS) - timeMs) * count) / Math.max(1, count - 1);
       summaries.push({ timeMs, widthMs, count, last, min: last, max: this.#at(bucket, MAX), sum: count * last });
     }
-    return (bucket) => Math.min(heldUntilMs(summaries, bucket - first, nowMs), summaries[bucket - first + 1]?.timeMs ?? nowMs);
+    return (bucket) =>
+      Math.min(heldUntilMs(summaries, bucket - first, nowMs), summaries[bucket - first + 1]?.timeMs ?? nowMs);
   }
 
   /** From the value at the window's start to the present one. After a gap at the start, from the window's first reading. */
@@ -190,7 +194,12 @@ export class WindowBuckets {
     const isRising = (bucket: number): boolean =>
       this.#at(bucket, MIN) === this.#at(bucket, FIRST) && this.#at(bucket, MAX) === this.#at(bucket, LAST);
     let fall = first;
-    while (fall < this.#length && isRising(fall) && this.#at(fall, FIRST) >= (fall > first ? this.#at(fall - 1, LAST) : from)) fall++;
+    while (
+      fall < this.#length &&
+      isRising(fall) &&
+      this.#at(fall, FIRST) >= (fall > first ? this.#at(fall - 1, LAST) : from)
+    )
+      fall++;
     if (fall === this.#length) return undefined;
     let sum = 0;
     const counter = new Counter(({ amount }) => {
@@ -202,7 +211,10 @@ export class WindowBuckets {
       // Within a bucket, a total peaks just before it falls.
       const columns = isRising(bucket) ? [FIRST, LAST].slice(0, this.#at(bucket, COUNT)) : [FIRST, MAX, MIN, LAST];
       for (const [at, column] of columns.entries())
-        counter.add({ timeMs: firstMs + ((lastMs - firstMs) * at) / (columns.length - 1 || 1), value: this.#at(bucket, column) });
+        counter.add({
+          timeMs: firstMs + ((lastMs - firstMs) * at) / (columns.length - 1 || 1),
+          value: this.#at(bucket, column),
+        });
     }
     Array.from(counter.end());
     return sum;

@@ -1,6 +1,6 @@
 import { matchesPattern } from '../../core/protocol/index.ts';
-import type { Windows } from '../metrics/index.ts';
 import type { EditEvent } from '../edits/index.ts';
+import type { Windows } from '../metrics/index.ts';
 import type { ReadingBatch, Shape } from '../series/index.ts';
 import type { Subscriber, Value } from './subscriber.ts';
 import { Subscription } from './subscription.ts';
@@ -74,7 +74,9 @@ export class LatestFeed {
     } else if (event.kind === 'remove' || event.kind === 'forget') {
       if (event.site === this.#options.site) this.drop(event.device);
     } else if (event.kind === 'history' || event.kind === 'import')
-      this.windows?.refill((device) => event.kind === 'import' || event.devices.some((each) => matchesPattern(each, device)));
+      this.windows?.refill(
+        (device) => event.kind === 'import' || event.devices.some((each) => matchesPattern(each, device)),
+      );
     else if (event.kind === 'delete')
       for (const { subscriber, waiting } of this.#subscriptions) {
         waiting.correct(event.entry, event.isDeleted);

@@ -4,7 +4,7 @@ import type { Traits } from '../../core/history/index.ts';
 import { guessedKindOf, isRising } from '../../core/protocol/index.ts';
 import { isErrorValue, mayBeErrorValue, measuredBy } from '../devices/registry/error-values.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
-import { own, quantityOf, sendsOnChange } from '../devices/registry/quantity.ts';
+import { isEvent, own, quantityOf, sendsOnChange } from '../devices/registry/quantity.ts';
 import { factsOf, openSource } from '../history/index.ts';
 import type { WindowsOptions } from '../metrics/index.ts';
 
@@ -16,13 +16,19 @@ export function windowTraits(field: string, entry: DeviceEntry | undefined): Tra
   const [value, quantity, measured] = [own(entry?.metrics, field), quantityOf(field, entry), measuredBy(field, entry)];
   const { unit, kind = guessedKindOf(field, unit) } = factsOf(field, entry, own(entry?.settings, field));
   const isState = typeof value === 'boolean' || typeof value === 'string' || own(entry?.roles, field) === 'state';
-  const counts = (own(entry?.roles, field) as string) === 'event' ? 'occurrences' : !isState && (quantity || unit) ? 'readings' : 'starts';
+  const counts =
+    isEvent(entry, field)
+      ? 'occurrences'
+      : !isState && (quantity || unit)
+        ? 'readings'
+        : 'starts';
   return {
     counts,
     isHeld: isState || counts === 'occurrences' || sendsOnChange(entry?.input),
     isCounter: isRising(kind),
     convert: quantity?.convert,
-    isError: measured && ((each, trusted) => mayBeErrorValue(measured, each) && isErrorValue(measured, each, each, trusted)),
+    isError:
+      measured && ((each, trusted) => mayBeErrorValue(measured, each) && isErrorValue(measured, each, each, trusted)),
   };
 }
 
@@ -43,7 +49,8 @@ export function storedHistory(
       // Readings that the disk refuses exist only in the running windows, so a refill would lose them.
       if (buffer.fault ?? buffer.refusal) throw buffer.fault ?? buffer.refusal;
       for (let [{ end }, polls] = [buffer, 0]; replicator.position < end; polls++) {
-        if (polls === SETTLE.polls || !replicator.isStoreUp) throw new LatticeError('STORE_UNREACHABLE', 'The store is behind.');
+        if (polls === SETTLE.polls || !replicator.isStoreUp)
+          throw new LatticeError('STORE_UNREACHABLE', 'The store is behind.');
         await delay(access.clock, SETTLE.pollMs);
       }
     },

@@ -1,15 +1,18 @@
 import type { Value } from '../../core/protocol/expression/index.ts';
 import { isRescaled, rawFieldOf } from '../../core/protocol/index.ts';
 import { Column, FLAGS, liveValue, NONE, type ReadingBatch, Reshape, Shape, type Stage } from '../series/index.ts';
-import { corrected, type Formula, type FormulaBook, resultOf } from './formulas.ts';
+import { corrected, type Formula, type FormulaBook, resultOf, windowOf } from './formulas.ts';
 import type { Period } from './period.ts';
 import { type Input, inputOf, type Moment, type Samples } from './samples.ts';
 import type { MetricSettings } from './settings.ts';
+import type { Windows } from './windows.ts';
 
 export interface FormulaState {
   settings: MetricSettings;
   formulas: FormulaBook;
   samples: Samples;
+  /** Without them, every window is unknown. */
+  windows?: Windows | undefined;
 }
 
 /** A metric of the current reading: one that it came with, or a result. */
@@ -53,15 +56,22 @@ const VARIANTS_MAX = 16;
  */
 export class FormulaStage implements Stage {
   readonly #state: () => FormulaState | undefined;
+  /** A fork reads the windows, and adds nothing to them. */
+  readonly #isFork: boolean;
 
-  constructor(state: () => FormulaState | undefined) {
-    this.#state = state;
+  constructor(state: () => FormulaState | undefined, isFork = false) {
+    [this.#state, this.#isFork] = [state, isFork];
   }
 
   fork(): Stage {
     const state = this.#state();
-    const forked = state && { settings: state.settings, formulas: state.formulas, samples: state.samples.fork() };
-    return new FormulaStage(() => forked);
+    const forked = state && {
+      settings: state.settings,
+      formulas: state.formulas,
+      samples: state.samples.fork(),
+      windows: state.windows,
+    };
+    return new FormulaStage(() => forked, true);
   }
 
   apply(batch: ReadingBatch, index: number, seenMs: number): void {
@@ -85,19 +95,36 @@ export class FormulaStage implements Stage {
       const value = liveValue(batch, index, slot.field);
       slot.value = typeof value === 'boolean' ? Number(value) : value;
     }
-    for (const step of program.steps) run(step, state.samples, moment);
+    for (const step of program.steps) {
+      if (!step.formula.hasWindows || this.#feed(step, state.windows, batch, index)) run(step, state, moment);
+      else [step.output.isPresent, step.output.value, step.raw] = [false, undefined, undefined];
+    }
     if (moment !== undefined)
       for (const slot of program.kept)
         if (slot.isPresent) state.samples.note(shape.device, slot.input, slot.value, moment);
     write(program, batch, index);
   }
+
+  /** Adds a reading to a formula's windows. Returns false if the reading gets no result, since it is late or a window is being filled. */
+  #feed({ formula, slots }: Step, windows: Windows | undefined, batch: ReadingBatch, index: number): boolean {
+    const { device } = (batch.shapes[index] as Shape).device;
+    let isReady = true;
+    for (const [at, input] of formula.expression.references.entries()) {
+      if (input.window === undefined) continue;
+      const value = slots[at]?.isPresent && !this.#isFork ? slots[at].value : undefined;
+      if (value !== undefined && windows?.stage(device, input, batch, index, value) === false) isReady = false;
+      if (windowOf(formula, at, windows) === null) isReady = false;
+    }
+    return isReady;
+  }
 }
 
-function run(step: Step, samples: Samples, moment: Moment | undefined): void {
+function run(step: Step, { samples, windows }: FormulaState, moment: Moment | undefined): void {
   const { formula, slots, output } = step;
   const { maxAgeMs } = formula.setting;
   // A reading with none of the device's own inputs gets no result, but shows whether the last one has lost an input.
-  const isDue = slots.some((slot) => slot?.isPresent) || slots.every((slot) => slot === undefined);
+  // A count also changes while its input is absent.
+  const isDue = formula.hasCount || slots.some((slot) => slot?.isPresent) || slots.every((slot) => slot === undefined);
   const inputAt = (at: number): Value => {
     const [slot, input] = [slots[at], formula.inputs[at] as Input];
     if (slot?.isPresent) return slot.value;
@@ -106,7 +133,7 @@ function run(step: Step, samples: Samples, moment: Moment | undefined): void {
       (isDue ? samples.valueAt(input, moment.tsMs, maxAgeMs) : samples.valueSeenAt(input, moment.seenMs, maxAgeMs))
     );
   };
-  const raw = step.isCyclic ? undefined : resultOf(formula, inputAt);
+  const raw = step.isCyclic ? undefined : resultOf(formula, inputAt, windows);
   output.isPresent =
     (isDue || (raw === undefined && moment !== undefined)) && samples.find(formula.collision) === undefined;
   output.value = output.isPresent ? corrected(formula, raw) : undefined;

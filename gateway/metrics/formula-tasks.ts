@@ -1,7 +1,7 @@
 import { type Clock, OnDemandTimer } from '../../core/base/time/index.ts';
 import { meshTopic, shardOf } from '../../core/protocol/index.ts';
 import type { FormulaState } from './formula-stage.ts';
-import { type Formula, resultOf } from './formulas.ts';
+import { type Formula, resultOf, windowOf } from './formulas.ts';
 
 const INTERVAL_MS = 1_000;
 
@@ -51,6 +51,7 @@ export class FormulaTasks {
     const before = this.#published;
     this.#published = new Map();
     for (const [key, formulas] of state.formulas.latest) {
+      this.#keepWindows(key, formulas.values());
       const virtual = [...formulas.values()].filter(
         (each) => each.setting.virtual && !state.samples.find(each.collision),
       );
@@ -71,13 +72,25 @@ export class FormulaTasks {
     }
   }
 
+  /** Reads the formulas' windows, so that they are filled before a reading needs them, and stay while a slow sensor is quiet. */
+  #keepWindows(key: string, formulas: Iterable<Formula>): void {
+    const { site, state } = this.#options;
+    for (const formula of formulas) {
+      if (!formula.hasWindows || !key.startsWith(`${site}/`)) continue;
+      this.#timer.arm();
+      if (!state.windows?.isLocal(key.slice(site.length + 1))) continue;
+      for (const [at, { window }] of formula.expression.references.entries())
+        if (window) windowOf(formula, at, state.windows);
+    }
+  }
+
   /** Publishes when an input of a result has reported, and once when a result is lost. */
   #publish(device: string, formulas: readonly Formula[], last: string | undefined): void {
     const { site, state, clock, publish, ownName } = this.#options;
     const nowMs = clock.wallMs();
     const results = formulas.map((formula) => {
       const values = formula.inputs.map((input) => state.samples.valueAt(input, nowMs, formula.setting.maxAgeMs));
-      const value = state.formulas.cycleOf(formula) ? undefined : resultOf(formula, (at) => values[at]);
+      const value = state.formulas.cycleOf(formula) ? undefined : resultOf(formula, (at) => values[at], state.windows);
       const times = value === undefined ? [] : formula.inputs.map((input) => state.samples.find(input)?.[1]);
       return [formula.output.metric, value ?? null, times] as const;
     });

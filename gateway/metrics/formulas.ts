@@ -4,6 +4,7 @@ import { calibrated } from './calibration.ts';
 import type { Period } from './period.ts';
 import { type Input, inputOf } from './samples.ts';
 import { inputsOf, type MetricSettings } from './settings.ts';
+import type { Windows, WindowValue } from './windows.ts';
 
 export interface Formula {
   output: Input;
@@ -13,6 +14,8 @@ export interface Formula {
   expression: Expression;
   /** One for each of the expression's references. */
   inputs: readonly Input[];
+  hasWindows: boolean;
+  hasCount: boolean;
 }
 export type Formulas = ReadonlyMap<string, Formula>;
 const NO_FORMULAS: Formulas = new Map();
@@ -27,12 +30,37 @@ export function compileFormula(key: string, metric: string, setting: MetricSetti
   const inputs = expression.references.map(({ metric, device }) =>
     inputOf(device === undefined ? key : `${site}/${device}`, metric),
   );
-  return { output: inputOf(key, metric), collision: inputOf(key, `${metric}~own`), setting, expression, inputs };
+  const functions = expression.references.flatMap(({ window }) => window?.fn ?? []);
+  const [hasWindows, hasCount] = [functions.length > 0, functions.includes('count')];
+  return {
+    output: inputOf(key, metric),
+    collision: inputOf(key, `${metric}~own`),
+    setting,
+    expression,
+    inputs,
+    hasWindows,
+    hasCount,
+  };
+}
+
+/** The value of an input that has a window. */
+export function windowOf({ output, inputs, expression }: Formula, index: number, windows?: Windows): WindowValue {
+  const { key, metric } = inputs[index] as Input;
+  return windows?.read(key.slice(key.indexOf('/') + 1), metric, expression.references[index]!, key === output.key);
 }
 
 /** The result without floating-point noise, before calibration. A physical function is no more exact than three decimals. */
-export function resultOf({ expression: { root } }: Formula, inputAt: (index: number) => Value): number | undefined {
-  const value = evaluate(root, inputAt);
+export function resultOf(formula: Formula, latestAt: (index: number) => Value, windows?: Windows): number | undefined {
+  const { root, references } = formula.expression;
+  // A window must not outlive its sensor, so it needs a fresh latest value. Only what was counted stays so.
+  const inputAt = (index: number): Value => {
+    const { window } = references[index]!;
+    if (window === undefined) return latestAt(index);
+    return window.fn === 'count' || latestAt(index) !== undefined
+      ? (windowOf(formula, index, windows) ?? undefined)
+      : undefined;
+  };
+  const value = evaluate(root, formula.hasWindows ? inputAt : latestAt);
   if (typeof value !== 'number') return undefined;
   return root.type === 'call' && root.builtIn.unit ? Math.round(value * 1e3) / 1e3 + 0 : calibrated(value, 1, 0);
 }

@@ -156,7 +156,8 @@ export class Windows {
       for (const each of all)
         if (each.window.key === window.key && each.field === field && each.isStaged === isStaged) return each;
     // The gateway that gets a device's readings evaluates its rules.
-    if (this.size >= WINDOWS_MAX || (input.device === undefined && !isStaged && !this.isLocal(device))) return undefined;
+    if (this.size >= WINDOWS_MAX || (input.device === undefined && !isStaged && !this.isLocal(device)))
+      return undefined;
     const about = { device, field, window, isQuantity: input.isQuantity === true };
     // biome-ignore format: a table
     const tracked: Tracked = {
@@ -198,7 +199,9 @@ export class Windows {
     const [tsMs, seq] = [Math.floor(batch.tsMs[index] as number), batch.seq[index] as number];
     const boot = seq === NONE ? undefined : batch.strings[batch.boot[index] as number];
     const order = seq === NONE ? (batch.tieBreak[index] as number) : seq;
-    const isRetry = boot === tracked.boot && (boot === undefined ? tsMs === buckets.lastMs && order === tracked.order : order <= tracked.order);
+    const isRetry =
+      boot === tracked.boot &&
+      (boot === undefined ? tsMs === buckets.lastMs && order === tracked.order : order <= tracked.order);
     const isLate = isRetry || tsMs < buckets.lastMs;
     if (isLate || tracked.isCopy || (arrived?.length ?? 0) >= ROUND.readings) this.#outdated.add(tracked);
     [tracked.shard, tracked.isCopy] = [batch.shard[index] as number, false];
@@ -229,7 +232,11 @@ export class Windows {
 
   #due(): Tracked[] {
     const nowMs = this.#options.clock.monotonicMs();
-    return this.#outdated.values().filter(({ restsUntilMs }) => restsUntilMs <= nowMs).take(ROUND.windows).toArray();
+    return this.#outdated
+      .values()
+      .filter(({ restsUntilMs }) => restsUntilMs <= nowMs)
+      .take(ROUND.windows)
+      .toArray();
   }
 
   #startRound(): Promise<void> {
@@ -280,7 +287,8 @@ export class Windows {
     for (let backMs = 4 * stepMs; ; backMs *= 16) {
       for await (const page of history.rows(device, field, startMs - Math.min(backMs, lookBackMs), toMs)) {
         rows += page.length;
-        for (const [timeMs, value, text] of page) if ((value ?? text ?? null) !== null) buckets.add(timeMs, (value ?? text) as MetricValue);
+        for (const [timeMs, value, text] of page)
+          if ((value ?? text ?? null) !== null) buckets.add(timeMs, (value ?? text) as MetricValue);
       }
       if (backMs >= lookBackMs || buckets.reachesBefore(startMs)) break;
       buckets = this.#emptyFor(tracked);
@@ -288,7 +296,8 @@ export class Windows {
     const storedMs = buckets.lastMs;
     for (const [tsMs, value] of tracked.arrived ?? []) if (tsMs > storedMs) buckets.add(tsMs, value);
     // The store may not have followed a rename yet.
-    if (device === tracked.device) [tracked.buckets, tracked.atMs] = [buckets, Math.max(Math.min(tracked.atMs, toMs), buckets.lastMs)];
+    if (device === tracked.device)
+      [tracked.buckets, tracked.atMs] = [buckets, Math.max(Math.min(tracked.atMs, toMs), buckets.lastMs)];
     return rows;
   }
 }

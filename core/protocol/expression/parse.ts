@@ -301,7 +301,12 @@ function windowed(
   }
   if (subject === undefined)
     fail(scope, from, `Expected one metric, or its comparison with a constant, as in ${fn}(power > 100, 1h)`);
-  const window: Window = { fn, span, ...(test && { test }), key: [span, subject.isQuantity && 'any', test?.operator, test?.limit].join(' ').trim() };
+  const window: Window = {
+    fn,
+    span,
+    ...(test && { test }),
+    key: [span, subject.isQuantity && 'any', test?.operator, test?.limit].join(' ').trim(),
+  };
   return { ...referenceTo({ ...subject, window }), argument };
 }
 

@@ -11,6 +11,7 @@ import { migratedAlertsFile } from '../../../migrations/alerts.ts';
 import { Alerts } from '../../analytics/anomalies/index.ts';
 import { restartLagMs } from '../../devices/live-state/index.ts';
 import type { EditEvent } from '../../edits/index.ts';
+import { WINDOWS_MAX } from '../../metrics/index.ts';
 import { isCaughtUp } from '../../pipeline/accounting/index.ts';
 import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { DowntimeWatch } from './downtime-file.ts';
@@ -92,7 +93,16 @@ export const alerts = defineFeature({
       status() {
         const [used, max] = [anomalies.detector?.devices ?? 0, config.anomalies.devicesMax];
         const advice = 'more are not monitored: raise gateway.anomalies.devicesMax';
-        return { alerts: engine.status(), limits: [{ name: 'devices in anomaly detection', used, max, advice }] };
+        const windows = {
+          name: 'windows of rules and formulas',
+          used: site.latest.windows?.size ?? 0,
+          max: WINDOWS_MAX,
+          advice: 'further ones are unknown: let rules with windows cover fewer devices',
+        };
+        return {
+          alerts: engine.status(),
+          limits: [{ name: 'devices in anomaly detection', used, max, advice }, windows],
+        };
       },
       hasRules: () => engine.mirror.rules.size > 0,
       isAway: (device) => engine.mirror.away.has(device),

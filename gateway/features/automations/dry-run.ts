@@ -1,4 +1,5 @@
 import type { AutomationTest } from '../../../core/protocol/automations/automations.ts';
+import { windowId } from '../../../core/protocol/expression/index.ts';
 import { isSameText, parseValue } from '../../../core/protocol/index.ts';
 import { factText, readingText } from '../../../core/protocol/wording/automation-text.ts';
 import { readsField } from '../alerts/core/index.ts';
@@ -77,7 +78,9 @@ function assume(
   const selected = known.find(({ device }) => inputsFrom(rule, device, directory).includes(input))?.device;
   if (devices.size === 0) devices.add(named ?? input.device ?? selected ?? rule.devices[0]?.replaceAll('*', 'x') ?? '');
   const isKept = (sample: Sample): boolean => !isReplaced(sample);
-  const assumed = [...devices].map((device) => ({ device, metric, value, atMs: 0 }));
+  // The value also stands for each function over a window of the metric.
+  const windows = Object.fromEntries(inputs.map(({ window }) => [windowId(window), Number(value ?? Number.NaN)]));
+  const assumed = [...devices].map((device) => ({ device, metric, value, windows, atMs: 0 }));
   return { fresh: [...fresh.filter(isKept), ...assumed], stale: stale.filter(isKept) };
 }
 

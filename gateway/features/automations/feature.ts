@@ -191,6 +191,7 @@ async function start(site: Given): Promise<Running> {
       stopped.abort();
       unsubscribe();
       timeCheck.cancel();
+      tap.windows?.stop();
       await Promise.all([engine.stop(), following]);
     },
   };

@@ -1,16 +1,19 @@
 import { nextTurn } from '../../../core/base/structures/index.ts';
 import { DAY_MS } from '../../../core/base/time/units.ts';
-import type { Source } from '../../../core/history/index.ts';
+import { periodsOf, type Source, WindowBuckets } from '../../../core/history/index.ts';
 import type { AutomationPreview } from '../../../core/protocol/automations/automations.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { isEvent, isOccurrence } from '../../devices/registry/quantity.ts';
+import { windowTraits } from '../../latest/index.ts';
+import { type Input, readsField } from '../alerts/core/index.ts';
 import { storedSamples } from '../alerts/index.ts';
 import { refuse } from './actions.ts';
-import { type Directory, inputsFrom } from './core/condition.ts';
+import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { NEW_CONTROL, step } from './core/controller.ts';
 import { Inputs } from './core/inputs.ts';
 import type { Rule, Sample } from './core/rule.ts';
 import { Schedule } from './core/schedule.ts';
+import { withWindows } from './windows.ts';
 
 /** A rule's replay over a day of stored readings starts this long before that day, so that its inputs and timers are initialized. */
 const LEAD_MS = 3 * 3_600_000;
@@ -33,9 +36,10 @@ export async function replay(rule: Rule, options: ReplayOptions): Promise<Automa
   const { directory, timeZone, toMs, isCancelled } = options;
   const day: AutomationPreview = { fromMs: toMs - DAY_MS, toMs, runs: [], unknownMs: 0 };
   let [nowMs, control] = [day.fromMs - LEAD_MS, NEW_CONTROL];
+  const spans = thresholdOf(rule)?.inputs.flatMap(({ window }) => window?.span ?? []) ?? [];
   const { entries, samples } = await storedSamples(
     (device) => inputsFrom(rule, device, directory),
-    nowMs,
+    nowMs - Math.max(0, ...spans.map((span) => (span === 'today' ? DAY_MS : span))),
     options,
     refuse,
   );
@@ -43,14 +47,17 @@ export async function replay(rule: Rule, options: ReplayOptions): Promise<Automa
   const inputs = new Inputs({ ...directory, entry: (device) => entries.get(device) }, { rules: new Map(), now });
   const schedule = new Schedule(rule, timeZone);
   const undisturbed = { rule, override: undefined, reported: undefined, isSettled: true };
+  const windows = spans.length > 0 && pastWindows(rule, options, () => nowMs);
   for (let steps = 1; nowMs < toMs && !isCancelled(); steps++) {
-    while (samples.at(-1)?.atMs === nowMs) {
+    while ((samples.at(-1)?.atMs ?? Infinity) <= nowMs) {
       const sample = samples.pop() as Sample;
       const entry = entries.get(sample.device) as DeviceEntry;
       Object.assign(entry, { lastSeenMs: nowMs, metrics: { ...entry.metrics, [sample.metric]: sample.value } });
       const hasOccurred = isEvent(entry, sample.metric) && isOccurrence(sample.value);
       inputs.note(hasOccurred ? { ...sample, occurrence: String(nowMs) } : sample);
+      if (windows) windows.add(sample);
     }
+    if (windows) for (const sample of inputs.all()) inputs.note(withWindows(sample, [rule], { directory, windows }));
     const evaluation = inputs.evaluate(rule, now());
     ({ control } = step(control, { ...undisturbed, ...evaluation, nowMs, time: schedule.at(nowMs) }));
     const due = [nowMs - (nowMs % TICK_MS) + TICK_MS, samples.at(-1)?.atMs ?? 0, control.run?.untilMs ?? 0];
@@ -63,4 +70,29 @@ export async function replay(rule: Rule, options: ReplayOptions): Promise<Automa
     else if (control.isOn && day.runs.push([startMs, nowMs]) > MAX.runs) refuse(`It has over ${MAX.runs} runs a day.`);
   }
   return day;
+}
+
+/** A rule's windows, filled with stored readings in the order of their time. */
+function pastWindows(rule: Rule, { directory, timeZone }: ReplayOptions, nowMs: () => number) {
+  const [all, days] = [new Map<string, WindowBuckets>(), periodsOf('1d', timeZone)];
+  const bucketsOf = (device: string, field: string, { window, isQuantity }: Input): WindowBuckets =>
+    all.getOrInsertComputed(`${device} ${window?.key} ${field}`, () => {
+      const traits = windowTraits(field, directory.entry(device));
+      return new WindowBuckets(
+        window!,
+        isQuantity ? traits : { ...traits, convert: undefined },
+        (atMs) => days.at(atMs).fromMs,
+      );
+    });
+  return {
+    add({ device, metric, value, atMs }: Sample): void {
+      const read = inputsFrom(rule, device, directory).filter(
+        (input) => input.window && readsField(input, metric, directory.entry(device) ?? {}),
+      );
+      for (const buckets of new Set(read.map((input) => bucketsOf(device, metric, input))))
+        if (value !== null) buckets.add(atMs, value);
+    },
+    read: (device: string, field: string, input: Input) =>
+      bucketsOf(device, field, input).valueAt(input.window!.fn, nowMs()),
+  };
 }

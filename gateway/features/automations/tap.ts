@@ -22,6 +22,7 @@ import { INPUT_DEVICES_MAX } from './core/inputs.ts';
 import type { Rule, Sample } from './core/rule.ts';
 import { COPY_MARGIN_MS } from './core/table.ts';
 import type { Engine } from './engine.ts';
+import { SampleWindows } from './windows.ts';
 
 /** Automations ignore a reading that is older than this on arrival, whether it was delayed in the device or at a broker. */
 export const AGE_MS_MAX = 30_000;
@@ -58,7 +59,7 @@ function identityOf(batch: ReadingBatch, index: number): string {
 export interface TapOptions extends Pick<ProbeOptions, 'probes'> {
   site: string;
   clock: Clock;
-  latest: Pick<LatestFeed, 'subscribe'>;
+  latest: Pick<LatestFeed, 'subscribe' | 'windows'>;
   /** Until the locations are loaded, a rule that selects by location cannot tell its devices. */
   labels?: { isLoaded: boolean };
   directory: Directory & { names(): string[]; ownName?(device: string): string };
@@ -70,6 +71,7 @@ export interface TapOptions extends Pick<ProbeOptions, 'probes'> {
 /** Passes the live readings that automations use from the feed of latest values to the engine. */
 export class Tap {
   usesLocations = false;
+  readonly windows: SampleWindows | undefined;
   readonly #options: TapOptions;
   readonly #watched = new Map<string, Watched | null>();
   readonly #subscription: Subscription<Received>;
@@ -86,6 +88,7 @@ export class Tap {
 
   constructor(options: TapOptions) {
     this.#options = options;
+    this.windows = options.latest.windows && new SampleWindows({ ...options, windows: options.latest.windows });
     this.#subscription = options.latest.subscribe<Received>({
       policy: POLICY,
       rules: () => this.#rules(),
@@ -126,6 +129,7 @@ export class Tap {
     if (!this.#isInUse) this.#shards.clear();
     for (const device of this.#isInUse ? named : [])
       this.#shards.set(device, liveOf(device)?.shard ?? shardOf(site, device));
+    this.windows?.refresh();
     this.#subscription.waiting.release();
     return this.urgentShards().some((shard) => !before.includes(shard));
   }
@@ -176,6 +180,7 @@ export class Tap {
       });
     }
     if (timed.length > 0) engine.note(timed);
+    this.windows?.refresh();
   }
 
   /**
@@ -304,7 +309,10 @@ export class Tap {
       this.#options.clock.setTimer(BATCH_MS, () => {
         const samples = [...this.#batch.values()].flatMap((each) => [...each.values()]);
         this.#batch.clear();
-        this.#options.engine.note(samples, true);
+        this.#options.engine.note(
+          samples.map((sample) => this.windows?.added(sample) ?? sample),
+          true,
+        );
       });
     return getOrCreate(this.#batch, device, () => new Map());
   }

@@ -25,6 +25,7 @@ const NEEDS = [
   'collections',
   'devices',
   'inspector',
+  'latest',
   'owns',
   'readings',
   'settings',
@@ -61,18 +62,19 @@ function start(parts: Given): Running {
     if (live !== undefined) discovery.forgetMetric(live, metric);
     state.forgetMetric(site, device, metric);
   };
+  const formulaState = { settings, formulas: state.formulas, samples: state.samples, windows: parts.latest.windows };
   const tasks = new FormulaTasks({
     site,
     clock,
     owns,
     publish: broker.publish,
-    state,
+    state: formulaState,
     forget,
     ownName: devices.ownName,
   });
   const formulas = new SiteFormulas({
     site,
-    state,
+    state: formulaState,
     metrics,
     device: devices.entry,
     hasLogin: devices.hasLogin,
@@ -87,7 +89,7 @@ function start(parts: Given): Running {
     entryOf: devices.entryIn,
     lastValue: (ofSite, device, metric) => registry.find(ofSite, device)?.lastValue(metric),
   });
-  readings.stages.push(new Calibration(() => settings), invalid, new FormulaStage(() => state));
+  readings.stages.push(new Calibration(() => settings), invalid, new FormulaStage(() => formulaState));
   const confirmations = new Confirmations(parts);
   return {
     provides: { metrics },

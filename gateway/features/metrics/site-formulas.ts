@@ -138,6 +138,7 @@ export class SiteFormulas {
       problem = corrected(formula, raw) === undefined ? 'the result is out of range' : 'it waits for the next reading';
     else if (missing)
       problem = `${nameOf(missing)} ${value === null ? 'has no value' : `is ${duration(nowMs() - tsMs)} old`}`;
+    else if (formula.hasWindows) problem = 'its window is being filled, or has too few readings';
     return { ...view, problem };
   }
 
@@ -195,7 +196,7 @@ export class SiteFormulas {
 
   #resultOf(formula: Formula): number | undefined {
     const values = this.#valuesOf(formula);
-    return resultOf(formula, (at) => values[at]);
+    return resultOf(formula, (at) => values[at], this.#options.state.windows);
   }
 }
 

@@ -51,6 +51,10 @@ export interface Value {
   quantity?: string | undefined;
   limit?: [operator: '>' | '>=' | '<' | '<=' | '==' | '!=', limit: MetricValue] | undefined;
   isBatteryLow?: boolean | undefined;
+  /** The value is a function over a window, so it is a number even if the metric is a state. */
+  isWindow?: true;
+  /** Set for a change or a rate, which converts to other units as a difference. */
+  per?: '' | '/h' | undefined;
 }
 
 export type Kind =
@@ -61,6 +65,8 @@ export type Kind =
   | 'probe failed'
   | 'probe stopped'
   | 'probe unavailable'
+  | 'short window'
+  | 'group short window'
   | 'anomaly'
   | 'silent'
   | 'no data'

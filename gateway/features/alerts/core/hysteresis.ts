@@ -24,8 +24,9 @@ function kindOf(node: ExpressionNode, references: Input[]): string {
     case 'literal':
       return '';
     case 'reference': {
-      const { metric, attribute } = references[node.index] as Input;
+      const { metric, attribute, window } = references[node.index] as Input;
       if (attribute) return '';
+      if (window && (window.test || window.fn === 'count' || window.fn === 'rate')) return `${window.fn}(${metric})`;
       const name = quantityOf(metric)?.name;
       if (metricOf(name ?? metric)?.unit === METRICS.temperature.unit) return 'temperature';
       return name ?? metric.replace(/[_.-]?\d+$/, '');

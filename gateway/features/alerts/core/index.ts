@@ -77,10 +77,12 @@ export {
   doubtedSamplesIn,
   idle,
   type Latest,
+  type ReadWindow,
   readsField,
   type Sample,
   samplesIn,
   type Verdict,
   verdictOf,
+  windowSample,
 } from './verdict.ts';
 export { amount, breachesOf, metricLabel, unitOf, valuesOf } from './wording.ts';

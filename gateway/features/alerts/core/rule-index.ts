@@ -1,3 +1,4 @@
+import { windowId } from '../../../../core/protocol/expression/index.ts';
 import { conditionFor } from './own-limits.ts';
 import type { Rule } from './rule.ts';
 import { type FactSource, isSelected, type Selector, selectorText } from './selector.ts';
@@ -37,6 +38,8 @@ export class RuleIndex {
   readonly hasTerms: boolean;
   /** The rules that read other devices' metrics. */
   readonly remote: Rule[] = [];
+  /** The rules with a function over a window. */
+  readonly windowed: Rule[] = [];
   readonly #selectors = new Map<string, SelectorRules>();
   /** The selectors that are not just a single device's name, and so must be matched against each device. */
   readonly #broad: SelectorRules[];
@@ -60,6 +63,7 @@ export class RuleIndex {
         continue;
       }
       if (condition.inputs.some(({ device }) => device !== undefined)) this.remote.push(rule);
+      if (condition.inputs.some(({ window }) => window)) this.windowed.push(rule);
       for (const { device, ...input } of condition.inputs) {
         if (device === undefined) continue;
         const named = this.#selectors.getOrInsertComputed(device, () => ({
@@ -112,7 +116,7 @@ function addLimits(entry: Entry, rule: Rule, condition: Threshold): Entry {
   const ending = condition.inputs.filter((input) => !condition.references.includes(input));
   for (const { inputs, operator, limit } of [...condition.checks, { inputs: ending, operator: '', limit: undefined }]) {
     for (const input of inputs.filter(({ device }) => device === undefined)) {
-      const key = `${input.isQuantity ? 'any' : ''}"${input.metric}`;
+      const key = `${input.isQuantity ? 'any' : ''}${windowId(input.window)}"${input.metric}`;
       const found = entry.inputs.getOrInsertComputed(key, () => ({ input, low: -Infinity, high: Infinity, rules: [] }));
       if (found.rules.at(-1) !== rule) found.rules.push(rule);
       if (typeof limit === 'number' && operator.startsWith('<')) found.low = Math.max(found.low, limit);

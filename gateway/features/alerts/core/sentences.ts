@@ -95,6 +95,9 @@ export const SENTENCES: Record<Kind, (context: Context) => string> = {
     `${who}: ${label} ${pick('has stopped arriving, although the device still reports', 'is arriving again')}`,
   'probe unavailable': ({ who, label, pick }) =>
     `${who}: ${label} ${pick('is unavailable or out of range, although the device still reports; its probe may have failed', 'is arriving again')}`,
+  'short window': ({ who, label, pick }) =>
+    `${who}: ${label} ${pick("has too few readings for the rule's period, so it is not watched", 'has enough readings, and is watched')}`,
+  'group short window': ({ who, list }) => `Too few readings for the rule's period, so it does not watch ${who}${list}`,
   anomaly: ({ who, text, value, pick }) =>
     `${who}: ${pick(`anomaly in ${text} (${value})`, `the anomaly in ${text} is over`)}`,
   silent: ({ who, durationMs, pick }) =>

@@ -185,6 +185,7 @@ function thresholdFacts(
   const entryOf = (name = device): FieldTexts => names.entryOf(name);
   const label = metric === undefined ? undefined : metricLabel(metric, entryOf());
   if (isMissing && label !== undefined) {
+    if (detail === 'window') return { kind: 'short window', label };
     const fault = detail === 'stuck' || detail === 'failed' ? detail : detail ? 'unavailable' : 'stopped';
     return { kind: `probe ${fault}`, label };
   }
@@ -227,6 +228,7 @@ function groupFacts(condition: Rule['condition'], transition: Transition, names:
   if (cause !== undefined && !members.every(([, { noData }]) => noData?.isPartial))
     return { kind: 'group no data', noData: others.length === 0 ? cause : undefined };
   if (!subjectOf(key).isMissing) return { kind: condition.kind.endsWith('silent') ? 'group silent' : 'group' };
+  if (members.every(([, { detail }]) => detail === 'window')) return { kind: 'group short window' };
   const haveFailed = members.every(([, { detail }]) => detail === 'stuck' || detail === 'failed');
   return { kind: haveFailed ? 'group probes failed' : 'group probes stopped' };
 }

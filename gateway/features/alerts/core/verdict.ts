@@ -2,7 +2,7 @@ import { evaluate, isSameReference } from '../../../../core/protocol/expression/
 import { isSameText, isUnit, type MetricValue, storedName } from '../../../../core/protocol/index.ts';
 import { isErrorValue, measuredBy } from '../../../devices/registry/error-values.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { isEvent, isOptional, own, quantityOf } from '../../../devices/registry/quantity.ts';
+import { fieldsOf, isEvent, isOptional, own, quantityOf } from '../../../devices/registry/quantity.ts';
 import { gaugeOf, isFlaggedGood } from './battery.ts';
 import { comparable, type Level, levelOf } from './comparison.ts';
 import { fitsAll, takesHysteresis } from './hysteresis.ts';
@@ -29,6 +29,16 @@ export const idle = (metric: string): Sample => ({ metric, value: '', isIdle: tr
  * the like.
  */
 export type Latest = (input: Input) => readonly Sample[];
+
+/** Gives the value of an input with a window, for one of its fields, if it is known. */
+export type ReadWindow = (field: string, input: Input) => number | undefined | null;
+
+/** An unknown window neither starts nor ends an alert. Nor does one whose probe has failed, but what was counted stays so. */
+export function windowSample(metric: string, input: Input, hasFailed: boolean, read?: ReadWindow): Sample {
+  const value = read?.(metric, input) ?? undefined;
+  const isKnown = value !== undefined && (!hasFailed || input.window?.fn === 'count');
+  return isKnown ? { metric, value } : { metric, value: 0, isStale: true, isDoubtful: true };
+}
 
 export interface Verdict {
   /** Undefined if it depends on an unknown value. */
@@ -175,7 +185,12 @@ export function readsField(input: Input, field: string, notes: Parameters<typeof
 export function samplesIn(
   entry: Pick<DeviceEntry, 'metrics' | 'units' | 'roles' | 'settings'> | undefined,
   input: Input,
+  read?: ReadWindow,
 ): Sample[] {
+  if (input.window)
+    return (entry ? fieldsOf(entry) : []).flatMap((metric) =>
+      readsField(input, metric, entry ?? {}) ? windowSample(metric, input, entry?.metrics[metric] === null, read) : [],
+    );
   if (!input.isQuantity) {
     const metric = storedName(input.metric, entry?.metrics);
     if (isEvent(entry, metric)) return [idle(metric)];
@@ -200,7 +215,9 @@ export function samplesIn(
 export function doubtedSamplesIn(
   entry: (Partial<DeviceEntry> & Pick<DeviceEntry, 'metrics'>) | undefined,
   input: Input,
+  read?: ReadWindow,
 ): Sample[] {
+  if (input.window) return samplesIn(entry, input, read);
   const failed = Object.entries(entry?.metrics ?? {}).flatMap(([metric, value]): Sample[] =>
     value === null && !isOptional(entry, metric) && !isBatteryLow(input) && readsField(input, metric, entry ?? {})
       ? [{ metric, value: 0, isStale: true, isDoubtful: true }]

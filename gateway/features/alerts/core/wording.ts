@@ -1,5 +1,6 @@
 import { oneLine } from '../../../../core/base/command/output.ts';
 import { METRICS, type Metric, type MetricValue, metricOf } from '../../../../core/protocol/index.ts';
+import { spanText } from '../../../../core/protocol/units/conditions.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isInVolts, own } from '../../../devices/registry/quantity.ts';
 import type { Breach, Value } from '../../notifications/facts.ts';
@@ -20,6 +21,11 @@ export function metricLabel(metric: string, entry: FieldTexts): string {
 
 /** The symbol of the unit in which a field is compared; empty if there is none. */
 export function unitOf(input: Input | undefined, metric: string, entry: FieldTexts): string {
+  if (input?.window) {
+    const { window, ...latest } = input;
+    const unit = window.fn === 'count' || window.test ? '' : unitOf(latest, metric, entry);
+    return unit && window.fn === 'rate' ? `${unit}/h` : unit;
+  }
   if (own(entry?.units, metric) === '') return '';
   if (input?.metric === 'battery' && input.isQuantity && countsBars(metric, entry)) return '';
   if (input?.isQuantity && !isBatteryLow(input)) return own(TABLE, input.metric)?.symbol ?? '';
@@ -33,6 +39,23 @@ const rounded = (value: MetricValue): MetricValue =>
 
 export function amount(value: MetricValue, unit: string): string {
   return typeof value === 'number' ? `${rounded(value)} ${unit}`.trim() : oneLine(String(value), 40);
+}
+
+const WINDOW_WORDS = {
+  change: 'change',
+  rate: 'rate of change',
+  mean: 'mean',
+  min: 'minimum',
+  max: 'maximum',
+  count: 'count',
+};
+
+/** Names a value as in "Weight change in 1 h". */
+function overWindow({ fn, span, test }: NonNullable<Input['window']>, of: Value): Value {
+  const subject = test ? `${of.label} ${test.operator} ${test.limit}:` : of.label;
+  const label = `${subject} ${WINDOW_WORDS[fn]} ${span === 'today' ? span : `in ${spanText(span)}`}`;
+  const value = /^(?:mean|rate)$/.test(fn) ? Number(Number(of.value).toPrecision(4)) : of.value;
+  return { ...of, label, value, isWindow: true, per: fn === 'change' ? '' : fn === 'rate' ? '/h' : undefined };
 }
 
 type EntryOf = (device?: string) => FieldTexts;
@@ -51,7 +74,13 @@ export function valuesOf(check: Check, samples: Sample[], entryOf: EntryOf): Val
     // The device's own limit may have changed since this value was taken.
     const isOutdated = check.isOwn && limit !== undefined && levelOf({ operator, limit }, 0, value) !== 'breach';
     const quantity = input.isQuantity && input.metric;
-    return { ...field, value, quantity, limit: hasLimit && !isOutdated ? [operator, limit] : undefined };
+    const described: Value = {
+      ...field,
+      value,
+      quantity,
+      limit: hasLimit && !isOutdated ? [operator, limit] : undefined,
+    };
+    return input.window ? overWindow(input.window, described) : described;
   });
 }
 

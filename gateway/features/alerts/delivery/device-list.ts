@@ -118,7 +118,7 @@ function stateOf({ state, isMissing, isUnwatched }: Notification, condition: Rul
   if (isUnwatched) return 'no longer watched';
   if (state !== 'firing') return isMissing || condition?.kind === 'silent' ? 'reporting' : 'normal';
   if (isMissing || condition?.kind === 'silent') return isMissing ? 'without data' : 'not reporting';
-  if (condition?.kind !== 'threshold' || condition.checks.length > 1) return 'in alarm';
+  if (condition?.kind !== 'threshold' || condition.checks.length > 1 || condition.inputs[0]?.window) return 'in alarm';
   if (condition.inputs.every(isBatteryLow)) return 'low on battery';
   const [{ operator = '', limit } = {}, { metric = '' } = {}] = [condition.checks[0], condition.inputs[0]];
   const [above, below] = quantityOf(metric, {})?.name === 'temperature' ? ['warm', 'cold'] : ['high', 'low'];

@@ -1,6 +1,7 @@
 import { isSameText, type MetricValue } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { STATED } from '../../../devices/registry/quantity.ts';
+import type { Windows, WindowValue } from '../../../metrics/index.ts';
 import {
   type BatteryScale,
   Column,
@@ -30,6 +31,7 @@ import {
   type RuleIndex,
   readsField,
   type Sample,
+  windowSample,
 } from '../core/index.ts';
 import type { Tally } from '../no-data/reporting-log.ts';
 
@@ -50,6 +52,7 @@ interface Plan {
 }
 
 export interface WatchedOptions extends ProbeOptions {
+  windows: Windows | undefined;
   /** The interval between checks for changes to a device's fields, units, roles and labels. A value below RECHECK_MS has no effect. */
   recheckMs: () => number;
   /** Called when a device that `battery low` covers sends a new set of fields. */
@@ -57,6 +60,10 @@ export interface WatchedOptions extends ProbeOptions {
   /** Called when a rule is found to read an event. */
   onEvent: () => void;
 }
+
+const NO_GROUPS: DeviceRules['thresholds'] = [];
+/** `count`, and a window of a comparison, take text too. */
+const takesText = ({ window }: Input): boolean => window?.fn === 'count' || window?.test !== undefined;
 
 const PLANS = new Column<Shape, Plan>(Shape);
 
@@ -79,7 +86,9 @@ export class Field {
   gauge: Gauge | undefined;
   readonly probe: ProbeHealth;
   groups: DeviceRules['thresholds'] = [];
-  /** A value strictly between `low` and `high` cannot breach any rule. */
+  /** Those of `groups` that read a window of the field, rather than its latest value. */
+  windowed: DeviceRules['thresholds'] = NO_GROUPS;
+  /** A value strictly between `low` and `high` cannot breach any of the other rules. */
   low = -Infinity;
   high = Infinity;
   /** Whether the field counts as missing while it is unavailable. Not for text, which is often a rare event such as a button's `action`. */
@@ -88,16 +97,27 @@ export class Field {
   isOnlyGauge = false;
   /** Set for a battery field: the scale (percent, volts or lithium-ion) of each of the device's batteries, for `quantity` and `gauge`. */
   scales: Record<string, BatteryScale> | undefined;
+  readonly #device: string;
+  readonly #windows: Windows | undefined;
 
-  constructor(device: string, name: string, options: ProbeOptions) {
+  constructor(device: string, name: string, options: ProbeOptions & Pick<WatchedOptions, 'windows'>) {
+    [this.#device, this.#windows] = [device, options.windows];
     this.probe = new ProbeHealth(device, name, options);
     this.name = name;
     this.key = keyOf({ device, metric: name });
     this.missingKey = keyOf({ device, metric: name, isMissing: true });
   }
 
+  windowValue(input: Input): WindowValue {
+    return this.#windows?.read(this.#device, this.name, input);
+  }
+
   /** The latest value, if there is one. It is stale while the field is unavailable. */
   samples(input: Input): Sample[] {
+    if (input.window) {
+      const hasFailed = this.isUnavailable || this.probe.fault === 'failed';
+      return [windowSample(this.name, input, hasFailed, () => this.windowValue(input))];
+    }
     const { value: lastValue, quantity } = this;
     if (this.isEvent) return [idle(this.name)];
     if (isBatteryLow(input)) {
@@ -150,12 +170,15 @@ export class Field {
   }
 
   isNormal({ input, low, high }: DeviceRules['thresholds'][number]): boolean {
-    const value = this.samples(input)[0]?.value;
+    const value = input.window ? this.windowValue(input) : this.samples(input)[0]?.value;
     return typeof value === 'number' && value > low && value < high;
   }
 
   get needsNumber(): boolean {
-    return this.gauge === undefined && this.groups.every(({ high, isRemote }) => high > -Infinity && !isRemote);
+    return (
+      this.gauge === undefined &&
+      this.groups.every(({ input, high, isRemote }) => high > -Infinity && !isRemote && !takesText(input))
+    );
   }
 
   get isMissing(): boolean {
@@ -233,6 +256,7 @@ export class Watched {
       field.isExpected = shape.kinds[slot] !== 'string';
       const level = field.isOnlyGauge ? (field.gauge?.charge(value) ?? Number.MAX_VALUE) : value;
       isQuiet &&= typeof level === 'number' && level > field.low && level < field.high;
+      for (const group of field.windowed) isQuiet &&= field.isNormal(group);
     }
     return isQuiet;
   }
@@ -294,11 +318,16 @@ export class Watched {
       // A field that needs unit conversion is always evaluated, since its raw value cannot be compared with limits in the quantity's unit.
       const isConverted = field.gauge ? !field.isOnlyGauge : quantity !== undefined && quantity.convert(50) !== 50;
       [field.quantity, field.groups] = [quantity, groups.length === thresholds.length ? thresholds : groups];
-      field.low = groups.reduce((low, group) => Math.max(low, group.low), -Infinity);
-      field.high = groups.reduce((high, group) => Math.min(high, group.high), isConverted ? -Infinity : Infinity);
+      const [plain, windowed] = [
+        groups.filter(({ input }) => !input.window),
+        groups.filter(({ input }) => input.window),
+      ];
+      field.windowed = windowed.length === 0 ? NO_GROUPS : plain.length === 0 ? field.groups : windowed;
+      field.low = plain.reduce((low, group) => Math.max(low, group.low), -Infinity);
+      field.high = plain.reduce((high, group) => Math.min(high, group.high), isConverted ? -Infinity : Infinity);
       // A metric that the device's stored state lists once had a value, so it is expected even if this gateway only saw it unavailable.
       const isListed = entry !== undefined && Object.hasOwn(entry.metrics, name);
-      field.isExpected ||= isListed && groups.some(({ high }) => high > -Infinity);
+      field.isExpected ||= isListed && groups.some(({ input, high }) => high > -Infinity && !takesText(input));
       return field;
     });
     // Copies the array to save memory, since a copy has no spare capacity.

@@ -44,6 +44,7 @@ import {
   type Latest,
   type Observation,
   own,
+  type ReadWindow,
   type Rule,
   RuleIndex,
   readsAttributes,
@@ -51,6 +52,7 @@ import {
   type Sample,
   samplesIn,
   storedWords,
+  subjectOf,
   type Threshold,
   type Verdict,
   valuesOf,
@@ -104,7 +106,7 @@ export interface WatcherOptions
   extends Pick<WatchedOptions, 'probes'>,
     Required<Pick<Subscriber, 'settleMs' | 'onUnsaved' | 'saveLatest'>> {
   site: string;
-  latest: Pick<LatestFeed, 'subscribe'>;
+  latest: Pick<LatestFeed, 'subscribe'> & Partial<Pick<LatestFeed, 'windows'>>;
   /** Whether this gateway is cut off from the KV store, so that its copy of the rules and alerts may be outdated or empty. */
   isAlone: () => boolean;
   limitsOf: (entry: DeviceEntry) => DeviceLimits;
@@ -168,7 +170,9 @@ export class Watcher {
     });
     [this.lagging, this.waiting] = [subscription.lagging, subscription.waiting];
     this.#reporting = new ReportingLog(options.reporting, options.directory.entryOf);
+    options.latest.windows?.onChange((device) => this.#followWindows(device));
     this.#watchedOptions = {
+      windows: options.latest.windows,
       entryOf: options.directory.entryOf,
       probes: options.probes,
       recheckMs: () => this.#devices.size * RECHECK_MS_PER_DEVICE,
@@ -254,7 +258,11 @@ export class Watcher {
         ? this.#stored(input.device ?? device, input).map((each) =>
             isOverdue(each, input) ? { ...each, isStale: true } : each,
           )
-        : samplesIn(input.device === undefined ? entry : directory.entryOf(input.device), input);
+        : samplesIn(
+            input.device === undefined ? entry : directory.entryOf(input.device),
+            input,
+            this.#windowsOf(input.device ?? device),
+          );
     if (!condition.isPerField) check(device, stored);
     else
       for (const sample of stored(condition.inputs[0] as Input))
@@ -376,7 +384,7 @@ export class Watcher {
     const { site, directory, devices, writer } = this.#options;
     if (this.#nowMs - atMs > EVENT_AGE_MS_MAX) return;
     const entry = this.#entryOf(device) ?? {};
-    const reads = (input: Input): string | undefined => events.find((name) => readsField(input, name, entry));
+    const reads = (input: Input): string | undefined => events.find((name) => !input.window && readsField(input, name, entry));
     const groups = this.#watched(device).rules.thresholds.filter(({ input }) => reads(input));
     for (const rule of new Set(groups.flatMap(({ rules }) => rules))) {
       // Allows for a device's clock that is a little slow.
@@ -476,6 +484,10 @@ export class Watcher {
     if (!this.#lacksRules) for (const each of this.#earlyEvents.splice(0)) this.#occur(each);
     if (this.#options.mirror.revision === 0 || !this.isCaughtUp) return;
     for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
+    // An alert's windows must age even if its device has not reported since a restart or a shard move.
+    for (const rule of this.#currentIndex().windowed)
+      for (const [key, { phase }] of this.#options.mirror.alertsOf(rule))
+        if (phase !== 'over' && !this.#devices.has(subjectOf(key).device)) this.#followWindows(subjectOf(key).device);
     this.#checkNewBatteries();
     if (!this.#options.isAlone()) this.#checkRenamed();
   }
@@ -576,7 +588,8 @@ export class Watcher {
       }
       if (!isFresh) continue;
       const isSound = field.probe.fault === undefined || isOptional(this.#entryOf(device), field.name);
-      if (isSound && watched.tally?.reporting.skippedMs === undefined) this.#endMissing(watched, field, moment);
+      const blind = isSound ? this.#reportShortWindows(watched, field, moment) : [];
+      if (isSound && watched.tally?.reporting.skippedMs === undefined) this.#endMissing(watched, field, moment, blind);
       // A value in the normal range is checked only against the rules that have an alert, since it can only resolve those.
       const openOnDevice = this.#openRules(device).filter((rule) => reads(rule) && this.#isOwnAlert(rule, device));
       const openOnField = this.#openRules(field.key).filter((rule) => this.#isOwnAlert(rule, field.key));
@@ -590,8 +603,47 @@ export class Watcher {
     for (const rule of ofDevice) this.#check(rule, device, device, (input) => this.#latest(watched, input), moment);
   }
 
-  #endMissing(watched: Watched, { missingKey }: Field, moment: Moment): void {
-    for (const rule of this.#openRules(missingKey))
+  /** Reports the rules that do not watch a field because a window has too few readings. Returns them, and those that await a refill. */
+  #reportShortWindows(watched: Watched, field: Field, moment: Moment): Rule[] {
+    return field.windowed.flatMap(({ input, rules }) => {
+      const value = field.windowValue(input);
+      if (value === undefined && !isOptional(this.#entryOf(watched.device), field.name))
+        for (const rule of rules)
+          this.#report(rule, watched, { device: field.missingKey, level: 'breach', detail: 'window', ...moment });
+      return typeof value === 'number' ? [] : rules;
+    });
+  }
+
+  /** Evaluates the rules whose windows have changed without a reading. `#followRemote` covers those of other devices. */
+  #followWindows(device: string): void {
+    const rules = this.#rules();
+    if (rules === 'none' || rules === 'unread' || this.#index.windowed.length === 0) return;
+    if (!this.#options.latest.windows?.isLocal(device) || this.waiting.heldOf(device)) return;
+    const [watched, moment] = [this.#watched(device), { atMs: this.#nowMs }];
+    // The time is that of the last tick, which may be before the device's last reading.
+    moment.atMs = Math.max(moment.atMs, watched.observedMs, this.#entryOf(device)?.lastSeenMs ?? 0);
+    const latest: Latest = (input) => this.#latest(watched, input);
+    const groups = watched.rules.thresholds.filter(({ input, isRemote }) => input.window && !isRemote);
+    for (const rule of new Set(groups.flatMap(({ rules }) => rules))) {
+      const { isPerField, inputs } = rule.condition as Threshold;
+      if (!isPerField) this.#check(rule, device, device, latest, moment);
+      else
+        for (const each of latest(inputs[0] as Input))
+          this.#check(rule, device, keyOf({ device, metric: each.metric }), () => [each], moment);
+    }
+    for (const field of watched.fields) {
+      if (field.windowed.length === 0 || field.isMissing || field.takenMs < this.#nowMs - POLICY.lateMs) continue;
+      const blind = this.#reportShortWindows(watched, field, moment);
+      if (watched.tally?.reporting.skippedMs === undefined) this.#endMissing(watched, field, moment, blind);
+    }
+  }
+
+  #windowsOf(device: string): ReadWindow {
+    return (field, input) => this.#options.latest.windows?.read(device, field, input);
+  }
+
+  #endMissing(watched: Watched, { missingKey }: Field, moment: Moment, except: Rule[]): void {
+    for (const rule of this.#openRules(missingKey).filter((each) => !except.includes(each)))
       if (isSelected(rule.selector, watched.device, this.#options.directory) || refersTo(rule, watched.device))
         this.#report(rule, watched, { device: missingKey, level: 'clear', ...moment });
   }
@@ -642,7 +694,7 @@ export class Watcher {
 
   /** An input's values in the live state. Whichever gateway receives them has saved whether their probe has failed. */
   #stored(device: string, input: Input): Sample[] {
-    return doubtedSamplesIn(this.#entryOf(device), input).map((sample) => {
+    return doubtedSamplesIn(this.#entryOf(device), input, this.#windowsOf(device)).map((sample) => {
       const { value, hasFailed } = this.#options.probes?.get(device, sample.metric) ?? {};
       if (hasFailed) return { ...sample, isDoubtful: true };
       return value === sample.value && !sample.isStale ? { ...sample, isDoubtful: false } : sample;

@@ -147,7 +147,11 @@ export function deviceWarnings(
         ).level !== undefined,
     );
   const names = inputs.map(({ metric }) => metric).join(', ');
-  if (lacking.length === 0 && !when.attributes && !when.checks.every(isKnown))
+  if (
+    lacking.length === 0 &&
+    !when.attributes &&
+    !when.checks.every((check) => check.inputs.some(({ window }) => window) || isKnown(check))
+  )
     warnings.push(`The latest values of ${names} are text or unavailable.`);
   for (const { limit, inputs: read } of when.checks) {
     if (typeof limit === 'string' && entries.some(({ metrics }) => typeof metrics[read[0]!.metric] === 'boolean'))

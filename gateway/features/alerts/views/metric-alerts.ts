@@ -10,7 +10,8 @@ import { activeAlerts } from './views.ts';
 type LimitCheck = Exclude<Recorded<'rule'>['checks'], string>[number];
 type Check = Pick<LimitCheck, 'inputs'> & { operator: string; limit?: unknown };
 
-const isFixed = (check: Check): check is LimitCheck => typeof check.limit === 'number' && /^[<>]/.test(check.operator);
+const isFixed = (check: Check): check is LimitCheck =>
+  typeof check.limit === 'number' && /^[<>]/.test(check.operator) && !check.inputs.some((input) => 'window' in input);
 const checksOf = (condition: Rule['condition']): Check[] => (condition.kind === 'threshold' ? condition.checks : []);
 
 /**

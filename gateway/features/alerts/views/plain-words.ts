@@ -56,13 +56,15 @@ function wordsOf(sent: Notification, naming: Naming, units: UnitSystem): Require
       const entry = naming.entryOf(device);
       return entry && { name: deviceLabel(device, naming), label: wordingOf(metric, entry, units).label };
     },
-    state: (of) => wordingOf(of.metric, entryOf(of), units).words?.[stateIndex(String(of.value))],
+    state: (of) =>
+      of.isWindow ? undefined : wordingOf(of.metric, entryOf(of), units).words?.[stateIndex(String(of.value))],
     amount(of, value) {
       const [{ metric, unit, quantity }, entry] = [of, entryOf(of)];
       // A quantity, as in `any temperature`, is compared in its standard unit, which may differ from the field's unit.
-      const isOwnUnit = unit === unitOf(undefined, metric, entry);
+      const isOwnUnit = unit === unitOf(undefined, metric, entry) + (of.per ?? '');
       const shown = isOwnUnit ? wordingOf(metric, entry, units).unit : quantity && displayUnit(units, quantity);
-      return shown && unit && typeof value === 'number' ? amountIn(shown, value) : amount(value, unit);
+      if (!shown || !unit || typeof value !== 'number') return amount(value, unit);
+      return of.per === undefined ? amountIn(shown, value) : amountIn(shown.difference, value) + of.per;
     },
   };
 }

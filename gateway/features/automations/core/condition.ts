@@ -1,5 +1,6 @@
 import { LatticeError } from '../../../../core/base/errors/index.ts';
 import type { AutomationInput } from '../../../../core/protocol/automations/automation-facts.ts';
+import { windowId } from '../../../../core/protocol/expression/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/limits.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import {
@@ -99,6 +100,14 @@ export function evaluate(rule: Rule, { fresh, stale }: Samples, directory: Direc
       const notes = (input.isQuantity && directory.entry(device)) || {};
       const isDead = (sample: Sample): boolean => sample.device === device && readsField(input, sample.metric, notes);
       if (needsEveryField(threshold, input) && stale.some(isDead)) return [];
+      if (input.window) {
+        const fields = new Map(
+          byDevice.get(device)?.map((each) => [each.metric, each.windows?.[windowId(input.window)]]),
+        );
+        const read = [...fields].filter(([metric]) => readsField(input, metric, notes));
+        const known = read.flatMap(([metric, value]) => (value === undefined ? [] : { metric, value }));
+        return known.length < read.length && needsEveryField(threshold, input) ? [] : known;
+      }
       const resting = byDevice.get(device)?.find((each) => each.isIdle && readsField(input, each.metric, notes));
       if (resting) return [idle(resting.metric)];
       const metrics = Object.fromEntries((byDevice.get(device) ?? []).map(({ metric, value }) => [metric, value]));

@@ -83,6 +83,10 @@ export class Inputs {
     return this.#devices.get(device)?.get(metric);
   }
 
+  of(device: string): Sample[] {
+    return [...(this.#devices.get(device)?.values() ?? [])];
+  }
+
   all(): Sample[] {
     return [...this.#devices.values()].flatMap((metrics) => [...metrics.values()]);
   }

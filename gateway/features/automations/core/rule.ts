@@ -75,6 +75,8 @@ export interface Sample {
   device: string;
   metric: string;
   value: MetricValue | null;
+  /** By `windowId`, the known values of the metric's windows that rules read. */
+  windows?: Record<string, number> | undefined;
   /** The device answered a command that it has no such switch. */
   isAbsent?: true;
   /** Identifies the reading in which an event occurred. */

@@ -5,7 +5,7 @@ import { selectionText, silentForMs } from '../../../../../core/protocol/alerts/
 import { selects } from '../../../../../core/protocol/devices/selector.ts';
 import { isKnownLimit, shortWaitWarning, silenceText } from '../../../../../core/protocol/liveness/words.ts';
 import { isSameText } from '../../../../../core/protocol/same-text.ts';
-import { asWritten, COMPARISON } from '../../../../../core/protocol/units/conditions.ts';
+import { asWritten, COMPARISON, trendOf } from '../../../../../core/protocol/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
@@ -60,7 +60,8 @@ const MARGIN = 'Ends when back by';
 const THRESHOLD: Example = 'any temperature < 2';
 const isAboutSites = (example: string): boolean => example.startsWith('site ');
 
-const isSentence = (when: string): boolean => when === SILENT || (kindOf(when) === THRESHOLD && COMPARISON.test(when));
+const isSentence = (when: string): boolean =>
+  when === SILENT || (kindOf(when) === THRESHOLD && (COMPARISON.test(when) || trendOf(when) !== undefined));
 
 type Form = ReturnType<typeof formOf>;
 export type About = { device: string; metric?: string };
@@ -138,8 +139,9 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     initial && initial.name.replace(/ \(\d+\)$/, '') === generated(initial) && generated(initial) !== generated(form);
   const ownLabel = edits.name ?? (isOutdated ? '' : form.name);
   const condition = () => {
-    if (COMPARISON.exec(form.when)?.[3] === '') throw new FieldError('Limit', 'Enter a limit.');
-    if (COMPARISON.exec(form.when)?.[3] === '@') throw new FieldError('Attribute', 'Enter an attribute, such as max.');
+    const limit = trendOf(form.when)?.value ?? COMPARISON.exec(form.when)?.[3];
+    if (limit === '') throw new FieldError('Limit', 'Enter a limit.');
+    if (limit === '@') throw new FieldError('Attribute', 'Enter an attribute, such as max.');
     const until = form.until.trim() || undefined;
     const where = isAboutDevices ? termsOf(form.where) : [];
     return {
@@ -209,7 +211,10 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     },
     nameOf,
   );
-  const isMain = chosen.length === 1 && COMPARISON.exec(form.when)?.[1] === mainSubject(covered[0]);
+  const isMain =
+    chosen.length === 1 &&
+    (trendOf(form.when)?.subject ?? COMPARISON.exec(form.when)?.[1]) === mainSubject(covered[0]) &&
+    !trendOf(form.when)?.kind.match(/rise|fall|move/);
   const event =
     form.when === SILENT
       ? `${sensor} stops reporting`

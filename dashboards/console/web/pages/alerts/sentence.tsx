@@ -3,6 +3,10 @@ import {
   COMPARISON,
   RELATIONS,
   stateIndex,
+  TRENDS,
+  type Trend,
+  trendOf,
+  trendText,
   unquoted,
   type Wording,
 } from '../../../../../core/protocol/units/conditions.ts';
@@ -34,9 +38,20 @@ export const DURATIONS: Record<string, string> = {
   '1 d': '1 day',
 };
 
+const SPANS: Option[] = [
+  ['5m', '5 minutes'],
+  ['10m', '10 minutes'],
+  ['30m', '30 minutes'],
+  ['1h', '1 hour'],
+  ['3h', '3 hours'],
+  ['1d', '1 day'],
+  ['7d', '1 week'],
+];
+
 interface Props {
   /**
-   * The rule's condition: `silent` (the device stops reporting), or one comparison such as `temperature > 5`. The limit is in the unit in
+   * The rule's condition: `silent` (the device stops reporting), or one comparison such as `temperature > 5` or
+   * `change(weight, 1h) < -2`. The limit is in the unit in
    * which readings are stored, which may differ from the displayed unit.
    */
   when: string;
@@ -50,15 +65,25 @@ interface Props {
 export function Sentence({ when, devices, duration, rows, onChange }: Props) {
   const covered = useMemo(() => rowsFor(devices, rows), [devices.join(), rows]);
   const row = rows.find(({ id }) => id === devices.join());
-  const [, subject = mainSubject(row), operator = '>', value = ''] = COMPARISON.exec(when) ?? [];
-  const { unit, words } = wordingOf(unquoted(subject), covered);
+  const trend = trendOf(when);
+  const [, subject = mainSubject(row), operator = '>', value = ''] = trend
+    ? [when, trend.subject, trend.kind === 'meanBelow' ? '<' : '>', trend.value]
+    : (COMPARISON.exec(when) ?? []);
+  const { unit: ofValues, words } = wordingOf(unquoted(subject), covered);
+  const isChange = (kind = ''): boolean => kind in TRENDS && !kind.startsWith('mean');
+  const unit = isChange(trend?.kind) ? { ...ofValues, ...ofValues.difference } : ofValues;
+  const withLimit = (limit: string): string =>
+    trend ? trendText({ ...trend, value: limit }) : `${subject} ${operator} ${limit}`;
   const state = words && operator === '==' ? ['false', 'true'][stateIndex(value)] : undefined;
-  const test = when === SILENT ? SILENT : (state ?? operator);
-  const isOrdered = test === operator && /[<>]/.test(operator);
+  const test = when === SILENT ? SILENT : (trend?.kind ?? state ?? operator);
+  const hasLimit = trend !== undefined || test === operator;
+  const isOrdered = hasLimit && trend?.kind !== 'fall' && /[<>]/.test(operator);
+  const isNumber = !words && !covered.some(({ values }) => typeof values[unquoted(subject)] === 'string');
   const isOwn = isOrdered && value.startsWith('@');
   const tests = [
     ...(words?.map((word, at): Option => [String(at === 1), word]) ?? []),
     ...OPERATORS.filter(([sign]) => !words || sign === test),
+    ...(isNumber || trend ? Object.entries(TRENDS) : []),
     [SILENT, 'not reporting'] as const,
   ];
   const subjects = useMemo(() => {
@@ -75,13 +100,15 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
   const type = (text: string): void => {
     const { stored, error } = limitOf(text, operator, unit);
     setTyped({ text, key: keyOf(stored), error });
-    onChange({ when: `${subject} ${operator} ${stored}` });
+    onChange({ when: withLimit(stored) });
   };
   /** Returns the condition for another metric. It keeps the limit only if the new metric has the same unit. */
   const movedTo = (next: string, among: readonly DeviceRow[]): string => {
     const to = wordingOf(unquoted(next), among);
     const isAlike = to.unit.symbol === unit.symbol && String(to.words) === String(words);
-    if (!isAlike || (!unit.symbol && next !== subject)) return firstCondition(next, among);
+    const isKept = isAlike && (unit.symbol !== '' || next === subject);
+    if (trend && !to.words) return trendText({ ...trend, subject: next, value: isKept ? value : '' });
+    if (!isKept) return firstCondition(next, among);
     return `${next} ${operator} ${shown === undefined || to.unit.show(1) === unit.show(1) ? value : to.unit.store(shown)}`;
   };
   const chooseDevice = (id: string): void => {
@@ -93,15 +120,20 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
       onChange({ devices: id, when: movedTo(reading, [next]) });
     }
   };
-  const chooseTest = (next: string): void =>
-    onChange({
-      when:
-        next === SILENT
-          ? SILENT
-          : next in RELATIONS
-            ? `${subject} ${next} ${isOwn && !/[<>]/.test(next) ? '' : value}`
-            : `${subject} == ${next}`,
-    });
+  const chooseTest = (next: string): void => {
+    // The limit of a change means nothing as that of a value.
+    const kept = isChange(next) !== isChange(test) || (isOwn && /^(?:[=!]=|fall)$/.test(next)) ? '' : value;
+    const span = trend?.span ?? (isChange(next) ? '1h' : '10m');
+    if (next in TRENDS)
+      onChange({
+        when: trendText({ kind: next as Trend['kind'], subject, value: kept, span }),
+        ...(!trend && { for: '0' }),
+      });
+    else
+      onChange({
+        when: next === SILENT ? SILENT : next in RELATIONS ? `${subject} ${next} ${kept}` : `${subject} == ${next}`,
+      });
+  };
   return (
     <>
       <div class="rule-row">
@@ -129,16 +161,24 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
             label="Attribute"
             hint={`Holds each device's number${unit.show(1) === 1 ? unit.symbol && `, in ${unit.symbol}` : ` with its unit, such as 40 ${unit.symbol}`}`}
             value={value.slice(1)}
-            onInput={(key) => onChange({ when: `${subject} ${operator} @${key.replace(/[^\p{L}\p{N}_]/gu, '')}` })}
+            onInput={(key) => onChange({ when: withLimit(`@${key.replace(/[^\p{L}\p{N}_]/gu, '')}`) })}
           />
         )}
-        {test === operator && !isOwn && (
+        {hasLimit && !isOwn && (
           <TextField
             label="Limit"
             hint={unit.symbol || (unitSystem() === 'us' && 'In the stored unit, not converted')}
             error={own?.error}
             value={own?.text ?? String(shown ?? value)}
             onInput={type}
+          />
+        )}
+        {trend && (
+          <Picker
+            label={isChange(test) ? 'Within' : 'Over'}
+            value={trend.span}
+            options={SPANS}
+            onChange={(span) => onChange({ when: trendText({ ...trend, span }) })}
           />
         )}
         <Picker
@@ -153,9 +193,7 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
           label="Compared with"
           value={isOwn ? '@' : ''}
           options={SOURCES}
-          onChange={(mark) =>
-            onChange({ when: `${subject} ${operator} ${mark && (operator.startsWith('>') ? '@max' : '@min')}` })
-          }
+          onChange={(mark) => onChange({ when: withLimit(mark && (operator.startsWith('>') ? '@max' : '@min')) })}
         />
       )}
     </>

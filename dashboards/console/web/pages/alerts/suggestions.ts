@@ -1,5 +1,5 @@
 import { isKnownLimit } from '../../../../../core/protocol/liveness/words.ts';
-import { COMPARISON, unquoted } from '../../../../../core/protocol/units/conditions.ts';
+import { COMPARISON, trendOf, unquoted } from '../../../../../core/protocol/units/conditions.ts';
 import { OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { rowsFor, sentenceOf, wordingOf } from './wording.ts';
@@ -7,6 +7,8 @@ import { rowsFor, sentenceOf, wordingOf } from './wording.ts';
 /* Suggests what a new alert rule is about, and its label. A setting that the user leaves alone gets the gateway's default. */
 
 export const SILENT = 'silent';
+
+const FAST: Record<string, string> = { rise: 'rising fast', fall: 'falling fast', move: 'changing fast' };
 
 export const subjectFor = (metric: string): string => (/^-|[\s<>=!'`()@+*^&|?]/.test(metric) ? `"${metric}"` : metric);
 
@@ -45,13 +47,15 @@ export function slowestOf(rows: readonly DeviceRow[]): DeviceRow | undefined {
 export function labelFor(when: string, devices: readonly string[], rows: readonly DeviceRow[]): string | undefined {
   const name = rows.find(({ id }) => id === devices.join())?.name.slice(0, 50);
   if (when === SILENT) return name && `${name} is not reporting`;
-  const [, subject, operator = ''] = COMPARISON.exec(when) ?? [];
+  const trend = trendOf(when);
+  const [, subject, operator = ''] = trend
+    ? [when, trend.subject, trend.kind === 'meanBelow' ? '<' : '>']
+    : (COMPARISON.exec(when) ?? []);
   if (subject === undefined) return undefined;
   const [metric, covered] = [unquoted(subject).replace(/^any /, ''), rowsFor(devices, rows)];
   const [low, high] = name && metric === 'temperature' ? ['cold', 'warm'] : ['low', 'high'];
-  const text = /[<>]/.test(operator)
-    ? `${wordingOf(metric, covered).label} is too ${operator.startsWith('>') ? high : low}`
-    : sentenceOf(when, covered);
+  const fault = (trend && FAST[trend.kind]) ?? `too ${operator.startsWith('>') ? high : low}`;
+  const text = /[<>]/.test(operator) ? `${wordingOf(metric, covered).label} is ${fault}` : sentenceOf(when, covered);
   if (!name || !text) return text;
   const plain = /^(?:Temperature|Contact|Water leak)( is (?:too \w+|open|closed|wet))$/.exec(text)?.[1];
   return plain ? name + plain : `${name}: ${text}`;

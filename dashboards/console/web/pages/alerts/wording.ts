@@ -1,5 +1,11 @@
 import type { DeviceFacts } from '../../../../../core/protocol/devices/selector.ts';
-import { COMPARISON, conditionText, unquoted, type Wording } from '../../../../../core/protocol/units/conditions.ts';
+import {
+  COMPARISON,
+  conditionText,
+  trendOf,
+  unquoted,
+  type Wording,
+} from '../../../../../core/protocol/units/conditions.ts';
 import { CELSIUS } from '../../../../../core/protocol/units/display.ts';
 import { metricLabel, stateWord } from '../../../../../core/protocol/wording/words.ts';
 import type { DeviceRow } from '../../../model/types.ts';
@@ -45,11 +51,10 @@ export const sentenceOf = (when: string, rows: readonly DeviceRow[]): string | u
  * The display unit of a condition's hysteresis, taken from the metric in its first `<` or `>` comparison. If that compares a formula
  * instead of a metric, the hysteresis is not converted to the viewer's units.
  */
-export const marginUnitOf = (when: string, rows: readonly DeviceRow[]) =>
-  wordingOf(
-    unquoted(COMPARISON.exec(when.split(/ and | or /).find((part) => /[<>]/.test(part)) ?? '')?.[1] ?? ''),
-    rows,
-  ).unit.difference;
+export function marginUnitOf(when: string, rows: readonly DeviceRow[]) {
+  const first = when.split(/ and | or /).find((part) => /[<>]/.test(part)) ?? '';
+  return wordingOf(unquoted(trendOf(first)?.subject ?? COMPARISON.exec(first)?.[1] ?? ''), rows).unit.difference;
+}
 
 export const factsIn = ({ location, area, model, firmware, attributes }: DeviceRow): DeviceFacts => ({
   location,
