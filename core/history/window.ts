@@ -22,7 +22,7 @@ export interface Traits {
   /** It only rises, apart from resets. */
   isCounter: boolean;
   /** Converts to the unit of the metric's quantity, for `any`. */
-  convert?: ((value: number) => number) | undefined;
+  convert?: ((value: number) => number | undefined) | undefined;
   /** Whether a number is a failed probe's code, given the last one that was not. */
   isError?: ((value: number, trusted: number) => boolean) | undefined;
 }
@@ -111,7 +111,9 @@ export class WindowBuckets {
     if (typeof value === 'number') {
       if (isError?.(value, this.#trusted)) return undefined;
       this.#trusted = value;
-      if (convert) value = convert(value);
+      const converted = convert ? convert(value) : value;
+      if (converted === undefined) return undefined;
+      value = converted;
     }
     if (test === undefined) return typeof value !== 'string' ? Number(value) : counts === 'starts' ? undefined : 1;
     const [left, right] = [value, test.limit].map((each) => ({

@@ -9,6 +9,8 @@ export interface Model {
   /** The latest value that it has sent. */
   valueCel: number;
   isDark: boolean;
+  /** How often it has become too warm. */
+  warmings: number;
   /** When it first became too warm, and when it first missed its reports; infinite if it never has. */
   breachMs: number;
   outageMs: number;
@@ -43,7 +45,12 @@ export function check({ scenario, models, alerts, switches, inboxes }: Outcome):
       : modelOf(device).isDark && (topic === 'noData' || !!scenario.silentMs);
   const stateOf = (topic: Topic, isAlarm: boolean) => STATES[topic][Number(isAlarm)];
 
-  for (const [gateway, active] of alerts) {
+  for (const [gateway, all] of alerts) {
+    const active = all.filter(({ rule }) => rule !== RULES.again.name);
+    const counted = all.filter(({ rule, isMissing }) => rule === RULES.again.name && !isMissing);
+    for (const [device, { name, warmings }] of models)
+      if (device.kind === 'cellar' && counted.some((each) => each.device === name) !== warmings >= 2)
+        failures.push({ device, text: `window: ${name} has warmed ${warmings} times, but ${gateway} disagrees` });
     const open = new Map(
       active.map((each) => [
         `${each.isMissing ? 'noData' : each.rule === RULES.warm.name ? 'warm' : 'silent'} ${each.device}`,

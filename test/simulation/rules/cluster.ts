@@ -136,6 +136,11 @@ export class Cluster {
         listener(this.nodes.map((each) => each.name));
         return listen('members', listener);
       },
+      stored: (device) =>
+        this.shards
+          .flatMap(({ journal, read, committed }) => journal.slice(0, Math.max(read, committed)))
+          .filter((reading) => reading.device.name === device),
+      owns: (shard) => this.shards[shard]!.owner === node,
       status: () => ({
         currentShards: this.shards.flatMap(({ owner, read, journal }, at) =>
           owner === node && journal.length - read < 50 ? at : [],

@@ -2,7 +2,7 @@ import { pino } from 'pino';
 import { type AccountDirectory, createSigningKey } from '../../../core/auth/index.ts';
 import { DAY_MS, HOUR_MS } from '../../../core/base/time/index.ts';
 import { automationRequestSchema } from '../../../core/protocol/automations/automations.ts';
-import { alertRuleRequestSchema } from '../../../core/protocol/index.ts';
+import { alertRuleRequestSchema, shardOf } from '../../../core/protocol/index.ts';
 import { LABELS, LABELS_PREFIX } from '../../../gateway/admin/device-labels.ts';
 import { LabelMirror } from '../../../gateway/admin/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
@@ -16,7 +16,9 @@ import { AlertService, activeAlerts } from '../../../gateway/features/alerts/ind
 import { AutomationService, Engine, RuleBook, Tap } from '../../../gateway/features/automations/index.ts';
 import { Outages } from '../../../gateway/features/automations/outages.ts';
 import { Notifications } from '../../../gateway/features/notifications/index.ts';
-import { LatestFeed } from '../../../gateway/latest/index.ts';
+import { LatestFeed, windowTraits } from '../../../gateway/latest/index.ts';
+import { Windows } from '../../../gateway/metrics/index.ts';
+import type { FieldRow } from '../../../core/history/index.ts';
 import { FLAGS, ReadingBatch, SeriesTable } from '../../../gateway/series/index.ts';
 import { type Host, type Reading, SITE } from './host.ts';
 import { LIMIT_CEL, RULES, type Scenario } from './scenario.ts';
@@ -51,12 +53,27 @@ export function startGateway(host: Host, scenario: Scenario) {
       unsaved.add(device);
       latest.note(batch, index);
     },
+    onOlder: (batch, index) => latest.noteOlder(batch, index),
   });
   const entryOf = (device: string): DeviceEntry | undefined => {
     const [own, shared] = [registry.get(SITE, device), state.get('entry', device)];
     return own ? { ...shared, ...own, metrics: { ...shared?.metrics, ...own.metrics } } : shared;
   };
-  const latest = new LatestFeed({ site: SITE, clock, entryOf, log });
+  const windows = new Windows({
+    clock,
+    timeZone: () => 'UTC',
+    traitsOf: (device, field) => windowTraits(field, entryOf(device)),
+    isLocal: (device) => host.owns(shardOf(SITE, names.ownName(device))),
+    history: {
+      settled: async () => {},
+      rows: (device, field, fromMs, toMs) => [
+        host
+          .stored(names.ownName(device))
+          .flatMap(({ takenMs, metrics }): FieldRow[] => (takenMs >= fromMs && takenMs < toMs ? [[takenMs, metrics[field]]] : [])),
+      ],
+    },
+  });
+  const latest = new LatestFeed({ site: SITE, clock, entryOf, log, windows });
   const saveValues = (devices: Iterable<LiveDevice> = unsaved): void => {
     for (const live of devices) {
       unsaved.delete(live);
@@ -263,6 +280,8 @@ export function startGateway(host: Host, scenario: Scenario) {
         contacts: ['nobody'],
         destinations: [],
       });
+      const again = `count(${when}, 1h) >= 2`;
+      await add({ ...RULES.again, when: again, devices: ['cellar-*'], contacts: ['nobody'], destinations: [] });
       for (const { name, sensor } of plugs) {
         const request = { name, when, devices: [sensor.name], switch: name, staleMs: DAY_MS };
         await automations.add(automationRequestSchema.parse(request), 'ada');

@@ -34,6 +34,9 @@ export interface Host {
   onLeadership(listener: (token: number | undefined) => void): () => void;
   onMembers(listener: (names: string[]) => void): () => void;
   status(): { currentShards: number[]; upMs: number; lastRanMs: number | undefined };
+  /** The readings that any gateway has ingested from a device, under its own name. */
+  stored(device: string): Reading[];
+  owns(shard: number): boolean;
   publish(payload: string): void;
   command(plug: string, isOn: boolean): void;
   onError(line: string): void;

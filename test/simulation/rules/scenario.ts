@@ -6,6 +6,7 @@ import { SITE } from './host.ts';
 export const LIMIT_CEL = 8;
 export const RULES = {
   warm: { name: 'cold-chain', label: 'Cold chain' },
+  again: { name: 'warm-again', label: 'Warm again' },
   silent: { name: 'watchdog', label: 'Watchdog' },
 };
 const FAULTS = ['move', 'move', 'gap', 'crash', 'crash', 'cut off', 'no quorum', 'join', 'rename', 'rename'] as const;

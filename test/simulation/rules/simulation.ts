@@ -7,7 +7,7 @@ import { check, type Failure, type Model } from './check.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { type Reading, SITE } from './host.ts';
 import { Inbox } from './inbox.ts';
-import { type Device, type Event, LIMIT_CEL, type Scenario, scenarioOf } from './scenario.ts';
+import { type Device, type Event, LIMIT_CEL, RULES, type Scenario, scenarioOf } from './scenario.ts';
 
 /*
  * Runs the production alerts and automations on several gateways in virtual time, while devices fail and gateways are disturbed. Once the
@@ -143,7 +143,7 @@ class Run {
   }
 
   #startSensor(device: Device): void {
-    const truth = { name: device.name, valueCel: 0, isDark: false, breachMs: Infinity, outageMs: Infinity };
+    const truth = { name: device.name, valueCel: 0, isDark: false, warmings: 0, breachMs: Infinity, outageMs: Infinity };
     const excuses = { isSwitchExcused: false };
     this.#sensors.set(device, { ...truth, ...excuses, isWarm: false, queue: [], offlineUntilMs: 0 });
     const repeat = (afterMs: number): unknown =>
@@ -162,6 +162,7 @@ class Run {
     const valueCel = (sensor.isWarm ? warmCel : normalCel) + this.#random.below(10) / 10;
     if (sensor.isWarm !== sensor.valueCel > LIMIT_CEL) {
       this.#note(`${device.name} measures ${valueCel} °C`, device);
+      sensor.warmings += Number(sensor.isWarm);
       if (sensor.isWarm) sensor.breachMs = Math.min(sensor.breachMs, this.#nowMs);
     }
     Object.assign(sensor, { valueCel, isIngested: false });
@@ -200,7 +201,7 @@ class Run {
     const { id, rule, isEvent, atMs } = JSON.parse(payload);
     if (rule === 'bell' && isEvent) this.#presses.get(atMs)!.add(id);
     else if (rule === 'bell') this.#errors.push({ text: `event: the rule sends ${payload}` });
-    else this.#inboxes.get('/mqtt')!.readJson(payload, this.#nowMs);
+    else if (rule !== RULES.again.name) this.#inboxes.get('/mqtt')!.readJson(payload, this.#nowMs);
   }
 
   #onIngest({ device, metrics, takenMs }: Reading, node: Node): void {

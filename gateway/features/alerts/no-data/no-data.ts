@@ -479,8 +479,8 @@ export class NoData {
   /** An alert that such a rule has began before the metric was an event, and no reading may ever end it. */
   #readsOnlyEvents({ condition }: Rule, name: string): boolean {
     const inputs = condition.kind === 'threshold' ? condition.inputs : [];
-    const isPlainEvent = ({ metric, device = name }: (typeof inputs)[number]): boolean =>
-      isEvent(this.#options.directory.entryOf(device), metric);
+    const isPlainEvent = ({ metric, device = name, window }: (typeof inputs)[number]): boolean =>
+      !window && isEvent(this.#options.directory.entryOf(device), metric);
     return inputs.length > 0 && inputs.every(isPlainEvent);
   }
 

@@ -101,9 +101,8 @@ export class Inputs {
         entries.getOrInsertComputed(device, () => this.#directory.entry(device));
       if (rule.formerNames?.includes(device) && entry() === undefined) continue;
       for (const sample of metrics.values()) {
-        const limits = inputs
-          .filter((input) => readsField(input, sample.metric, (input.isQuantity && entry()) || {}))
-          .map((input) => own(rule.staleMsByInput, inputName(input)));
+        const read = inputs.filter((input) => readsField(input, sample.metric, (input.isQuantity && entry()) || {}));
+        const limits = read.map((input) => own(rule.staleMsByInput, inputName(input)));
         if (limits.length === 0) continue;
         const staleMs = Math.min(...limits.map((ms) => ms ?? this.#staleMs(rule, sample, now, entry)));
         // Fast path: a fresh number above 1 is no on/off state, so it is used without the cost of building the device's directory entry.
@@ -111,7 +110,9 @@ export class Inputs {
         if (sample.occurrence !== undefined || (!isFreshNumber && isEvent(entry(), sample.metric))) {
           const holdMs = Math.min(...limits.map((ms) => ms ?? (rule.hasDefaultStale ? EVENT_MS : rule.staleMs)));
           const isOccurring = sample.occurrence !== undefined && now.nowMs - sample.atMs < holdMs;
-          samples.fresh.push(isOccurring ? sample : { ...sample, value: '', occurrence: undefined, isIdle: true });
+          // To a rule that only counts an event, an occurrence is nothing special.
+          if (read.every(({ window }) => window)) samples.fresh.push({ ...sample, value: '', occurrence: undefined });
+          else samples.fresh.push(isOccurring ? sample : { ...sample, value: '', occurrence: undefined, isIdle: true });
           continue;
         }
         const mayHold = rule.holdsStates && !isFreshNumber && limits.every((ms) => ms === undefined);
