@@ -16,12 +16,7 @@ export function windowTraits(field: string, entry: DeviceEntry | undefined): Tra
   const [value, quantity, measured] = [own(entry?.metrics, field), quantityOf(field, entry), measuredBy(field, entry)];
   const { unit, kind = guessedKindOf(field, unit) } = factsOf(field, entry, own(entry?.settings, field));
   const isState = typeof value === 'boolean' || typeof value === 'string' || own(entry?.roles, field) === 'state';
-  const counts =
-    isEvent(entry, field)
-      ? 'occurrences'
-      : !isState && (quantity || unit)
-        ? 'readings'
-        : 'starts';
+  const counts = isEvent(entry, field) ? 'occurrences' : !isState && (quantity || unit) ? 'readings' : 'starts';
   return {
     counts,
     isHeld: isState || counts === 'occurrences' || sendsOnChange(entry?.input),

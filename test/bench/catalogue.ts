@@ -35,4 +35,5 @@ export const BENCHMARKS: Record<string, string> = {
   state: 'size and merge time of the CRDTs, against other libraries',
   store: 'writes, size and queries of the store, against InfluxDB',
   wear: "disk writes and syncs of a gateway's buffer",
+  windows: 'CPU and memory of a one-hour `change` rule on 10,000 devices, against a plain threshold',
 };

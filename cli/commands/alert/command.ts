@@ -119,6 +119,8 @@ Examples:
   $ lattice alert add warm --when 'any temperature > @max' --for 10m --where type=freezer
   $ lattice alert add mould --when 'any humidity > 85 and any temperature > 15' --location Greenhouse --exclude 'test-*'
   $ lattice alert add hot --when 'any temperature > 30' --until 'any temperature < 27' --location Greenhouse
+  $ lattice alert add swarm --when 'change(weight, 1h) < -2' --device 'hive-*'
+  $ lattice alert add busy --when 'count(pump, today) >= 20 or mean(power, 10m) > 900' --device pump
   $ lattice alert add quiet --when silent --for 30m --webhook https://hooks.slack.com/services/T0/B0/XXXX
   $ lattice alert add nodes --when 'node down' --email ops@example.com --smtp smtps://ops:PASSWORD@mail.example.com`;
 

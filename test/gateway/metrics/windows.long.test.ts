@@ -57,7 +57,15 @@ class Site {
   /** A reading that the store does not get. */
   repeat(metrics: Record<string, number | string>, tsMs: number, seq?: number): void {
     const [batch, { device }] = [new ReadingBatch(), this];
-    const reading = { site: 's', device, boot: seq === undefined ? undefined : 'b', seq, tsMs, metrics, timeQuality: 'sync' as const };
+    const reading = {
+      site: 's',
+      device,
+      boot: seq === undefined ? undefined : 'b',
+      seq,
+      tsMs,
+      metrics,
+      timeQuality: 'sync' as const,
+    };
     batch.append(this.table.rowOf('s', device).shapeOf(metrics), reading, this.clock.wallMs(), FLAGS.live);
     this.windows.note(device, batch, 0);
   }
@@ -72,92 +80,114 @@ class Site {
 
 /** The time-weighted mean that an export gives for a period, and the share of it that is known. */
 async function exported(rows: Row[], fromMs: number, toMs: number) {
-  const summaries = (rows as [number, number][]).map(([timeMs, last]) => ({ timeMs, widthMs: 0, min: last, max: last, sum: last, count: 1, last }));
+  const summaries = (rows as [number, number][]).map(([timeMs, last]) => ({
+    timeMs,
+    widthMs: 0,
+    min: last,
+    max: last,
+    sum: last,
+    count: 1,
+    last,
+  }));
   const periods = { at: () => ({ fromMs, toMs }) };
   return (await Array.fromAsync(weightedMeans([summaries], periods, { fromMs, toMs }, toMs)))[0];
 }
 
-it.each(sweep([1, 2, 3], Array.from({ length: 30 }, (_, at) => at + 1)))(
-  'agrees with a plain model through gaps, resets, late readings, restarts and renames, seed %i',
-  async (seed) => {
-    const [random, site] = [seededRandom(seed), new Site()];
-    const { clock, stored } = site;
-    const periodMs = [10_000, MINUTE_MS, 10 * MINUTE_MS][seed % 3];
-    /** What the meter has really counted, and the readings after which the device was off. */
-    const [used, offAfter] = [new Map<number, number>(), new Set<number>()];
-    const seen = { known: 0, unknown: 0, resets: 0, late: 0 };
-    let [weight, energy, total, pump, sinceReset, gapRound] = [40, 500, 0, 0, 0, 0];
-    const waiting: [Record<string, number | string>, number][] = [];
-    for (let round = 0; round < 400; round++) {
-      // Exports take two outages in short succession for the sensor's pace.
-      if (round > gapRound + 50 && sinceReset > 5 && !waiting[0] && random.below(40) === 0) {
-        gapRound = round;
-        offAfter.add(clock.wallMs());
-        clock.advance(5 * periodMs + (10 + random.below(80)) * MINUTE_MS);
-        sinceReset = 0;
-      }
-      clock.advance(periodMs);
-      const [nowMs, step] = [clock.wallMs(), 1 + random.below(2)];
-      const isReset = sinceReset++ > 12 && energy > 100 && random.below(40) === 0;
-      if (isReset) [sinceReset, seen.resets] = [0, seen.resets + 1];
-      [weight, energy, total] = [weight + (random.below(21) - 10) / 10, (isReset ? 0 : energy) + step, total + step];
-      if (random.below(4) === 0) pump = 1 - pump;
-      used.set(nowMs, total);
-      const metrics = { weight, energy, pump, ...(random.below(9) === 0 && { event: random.below(2) ? 'Swarm' : 'lid' }) };
-      if (round > 20 && sinceReset > 5 && random.below(30) === 0) {
-        waiting.push([metrics, nowMs]);
-        continue;
-      }
-      site.send(metrics);
-      seen.late += waiting.length;
-      for (const late of waiting.splice(0)) site.send(...late);
-      if (random.below(40) === 0) site.start();
-      if (random.below(60) === 0) site.windows.forget(new Set([site.table.rowOf('s', site.device).shard]));
-      if (random.below(60) === 0) site.windows.drop(site.device, (site.device += 'x'));
-
-      if (round % 2 === 0) continue;
-      const startMs = nowMs - (nowMs % MINUTE_MS) - 59 * MINUTE_MS;
-      const inside = (field: string, fromMs = startMs) => stored[field].filter(([atMs]) => atMs >= fromMs) as [number, number][];
-      const before = (field: string) => stored[field].findLast(([atMs]) => atMs < startMs) as [number, number] | undefined;
-      // A reading counts until the next, or before an outage for one period.
-      const base = (field: string) => {
-        const row = before(field);
-        return row && (!offAfter.has(row[0]) || row[0] + periodMs >= startMs) ? row : undefined;
-      };
-      const from = (field: string) => base(field) ?? inside(field)[0];
-      const ifLong = (value: number) => (nowMs - from('weight')[0] >= (nowMs - startMs) / 2 ? value : undefined);
-      const { mean = weight, coverage = 0 } = (await exported(stored['weight'], startMs, nowMs)) ?? {};
-      const ifCovered = (value: number) => (coverage >= 0.5 ? value : undefined);
-      const isHeld = base('weight') && inside('weight')[0][0] > startMs && !(offAfter.has(base('weight')![0]) && base('weight')![0] + periodMs === startMs);
-      const weights = [...(isHeld ? [base('weight')!] : []), ...inside('weight')].map(([, value]) => value);
-      const starts = (fromMs: number) =>
-        stored['pump'].filter(([atMs, value], at, all) => atMs >= fromMs && value === 1 && all[at - 1]?.[1] !== 1).length;
-      const midnightMs = Temporal.Instant.fromEpochMilliseconds(nowMs).toZonedDateTimeISO('Europe/Berlin').startOfDay().epochMilliseconds;
-      const expected = {
-        'change(weight, 1h)': ifLong(weight - from('weight')[1]),
-        'rate(weight, 1h)': ifLong(((weight - from('weight')[1]) * HOUR_MS) / (nowMs - from('weight')[0])),
-        'change(energy, 1h)': ifLong(total - used.get(from('energy')[0])!),
-        'mean(weight, 1h)': ifCovered(mean),
-        'min(weight, 1h)': ifCovered(Math.min(...weights)),
-        'max(weight, 1h)': ifCovered(Math.max(...weights)),
-        'count(weight, 1h)': before('weight') && inside('weight').length,
-        ...(starts(startMs) > 0 && { 'count(pump, 1h)': starts(startMs) }),
-        ...(starts(midnightMs) > 0 && { 'count(pump, today)': starts(midnightMs) }),
-        ...(metrics.event && {
-          'count(event, 1h)': inside('event').length,
-          'count(event == swarm, 1h)': inside('event').filter(([, value]) => String(value) === 'Swarm').length,
-        }),
-      };
-      for (const [text, model] of Object.entries(expected)) {
-        const [value, label] = [await site.value(text), `${text} in round ${round}`];
-        seen[model === undefined ? 'unknown' : 'known']++;
-        if (model === undefined) expect(value, label).toBeUndefined();
-        else expect(value, label).toBeCloseTo(model, 6);
-      }
+it.each(
+  sweep(
+    [1, 2, 3],
+    Array.from({ length: 30 }, (_, at) => at + 1),
+  ),
+)('agrees with a plain model through gaps, resets, late readings, restarts and renames, seed %i', async (seed) => {
+  const [random, site] = [seededRandom(seed), new Site()];
+  const { clock, stored } = site;
+  const periodMs = [10_000, MINUTE_MS, 10 * MINUTE_MS][seed % 3];
+  /** What the meter has really counted, and the readings after which the device was off. */
+  const [used, offAfter] = [new Map<number, number>(), new Set<number>()];
+  const seen = { known: 0, unknown: 0, resets: 0, late: 0 };
+  let [weight, energy, total, pump, sinceReset, gapRound] = [40, 500, 0, 0, 0, 0];
+  const waiting: [Record<string, number | string>, number][] = [];
+  for (let round = 0; round < 400; round++) {
+    // Exports take two outages in short succession for the sensor's pace.
+    if (round > gapRound + 50 && sinceReset > 5 && !waiting[0] && random.below(40) === 0) {
+      gapRound = round;
+      offAfter.add(clock.wallMs());
+      clock.advance(5 * periodMs + (10 + random.below(80)) * MINUTE_MS);
+      sinceReset = 0;
     }
-    for (const [what, count] of Object.entries(seen)) expect(count, what).toBeGreaterThan(0);
-  },
-);
+    clock.advance(periodMs);
+    const [nowMs, step] = [clock.wallMs(), 1 + random.below(2)];
+    const isReset = sinceReset++ > 12 && energy > 100 && random.below(40) === 0;
+    if (isReset) [sinceReset, seen.resets] = [0, seen.resets + 1];
+    [weight, energy, total] = [weight + (random.below(21) - 10) / 10, (isReset ? 0 : energy) + step, total + step];
+    if (random.below(4) === 0) pump = 1 - pump;
+    used.set(nowMs, total);
+    const metrics = {
+      weight,
+      energy,
+      pump,
+      ...(random.below(9) === 0 && { event: random.below(2) ? 'Swarm' : 'lid' }),
+    };
+    if (round > 20 && sinceReset > 5 && random.below(30) === 0) {
+      waiting.push([metrics, nowMs]);
+      continue;
+    }
+    site.send(metrics);
+    seen.late += waiting.length;
+    for (const late of waiting.splice(0)) site.send(...late);
+    if (random.below(40) === 0) site.start();
+    if (random.below(60) === 0) site.windows.forget(new Set([site.table.rowOf('s', site.device).shard]));
+    if (random.below(60) === 0) site.windows.drop(site.device, (site.device += 'x'));
+
+    if (round % 2 === 0) continue;
+    const startMs = nowMs - (nowMs % MINUTE_MS) - 59 * MINUTE_MS;
+    const inside = (field: string, fromMs = startMs) =>
+      stored[field].filter(([atMs]) => atMs >= fromMs) as [number, number][];
+    const before = (field: string) =>
+      stored[field].findLast(([atMs]) => atMs < startMs) as [number, number] | undefined;
+    // A reading counts until the next, or before an outage for one period.
+    const base = (field: string) => {
+      const row = before(field);
+      return row && (!offAfter.has(row[0]) || row[0] + periodMs >= startMs) ? row : undefined;
+    };
+    const from = (field: string) => base(field) ?? inside(field)[0];
+    const ifLong = (value: number) => (nowMs - from('weight')[0] >= (nowMs - startMs) / 2 ? value : undefined);
+    const { mean = weight, coverage = 0 } = (await exported(stored['weight'], startMs, nowMs)) ?? {};
+    const ifCovered = (value: number) => (coverage >= 0.5 ? value : undefined);
+    const isHeld =
+      base('weight') &&
+      inside('weight')[0][0] > startMs &&
+      !(offAfter.has(base('weight')![0]) && base('weight')![0] + periodMs === startMs);
+    const weights = [...(isHeld ? [base('weight')!] : []), ...inside('weight')].map(([, value]) => value);
+    const starts = (fromMs: number) =>
+      stored['pump'].filter(([atMs, value], at, all) => atMs >= fromMs && value === 1 && all[at - 1]?.[1] !== 1).length;
+    const midnightMs = Temporal.Instant.fromEpochMilliseconds(nowMs)
+      .toZonedDateTimeISO('Europe/Berlin')
+      .startOfDay().epochMilliseconds;
+    const expected = {
+      'change(weight, 1h)': ifLong(weight - from('weight')[1]),
+      'rate(weight, 1h)': ifLong(((weight - from('weight')[1]) * HOUR_MS) / (nowMs - from('weight')[0])),
+      'change(energy, 1h)': ifLong(total - used.get(from('energy')[0])!),
+      'mean(weight, 1h)': ifCovered(mean),
+      'min(weight, 1h)': ifCovered(Math.min(...weights)),
+      'max(weight, 1h)': ifCovered(Math.max(...weights)),
+      'count(weight, 1h)': before('weight') && inside('weight').length,
+      ...(starts(startMs) > 0 && { 'count(pump, 1h)': starts(startMs) }),
+      ...(starts(midnightMs) > 0 && { 'count(pump, today)': starts(midnightMs) }),
+      ...(metrics.event && {
+        'count(event, 1h)': inside('event').length,
+        'count(event == swarm, 1h)': inside('event').filter(([, value]) => String(value) === 'Swarm').length,
+      }),
+    };
+    for (const [text, model] of Object.entries(expected)) {
+      const [value, label] = [await site.value(text), `${text} in round ${round}`];
+      seen[model === undefined ? 'unknown' : 'known']++;
+      if (model === undefined) expect(value, label).toBeUndefined();
+      else expect(value, label).toBeCloseTo(model, 6);
+    }
+  }
+  for (const [what, count] of Object.entries(seen)) expect(count, what).toBeGreaterThan(0);
+});
 
 it('keeps a few kilobytes, whatever the rate, and follows readings without the store', async () => {
   const site = new Site();

@@ -1,6 +1,7 @@
 import { pino } from 'pino';
 import { type AccountDirectory, createSigningKey } from '../../../core/auth/index.ts';
 import { DAY_MS, HOUR_MS } from '../../../core/base/time/index.ts';
+import type { FieldRow } from '../../../core/history/index.ts';
 import { automationRequestSchema } from '../../../core/protocol/automations/automations.ts';
 import { alertRuleRequestSchema, shardOf } from '../../../core/protocol/index.ts';
 import { LABELS, LABELS_PREFIX } from '../../../gateway/admin/device-labels.ts';
@@ -18,7 +19,6 @@ import { Outages } from '../../../gateway/features/automations/outages.ts';
 import { Notifications } from '../../../gateway/features/notifications/index.ts';
 import { LatestFeed, windowTraits } from '../../../gateway/latest/index.ts';
 import { Windows } from '../../../gateway/metrics/index.ts';
-import type { FieldRow } from '../../../core/history/index.ts';
 import { FLAGS, ReadingBatch, SeriesTable } from '../../../gateway/series/index.ts';
 import { type Host, type Reading, SITE } from './host.ts';
 import { LIMIT_CEL, RULES, type Scenario } from './scenario.ts';
@@ -69,7 +69,9 @@ export function startGateway(host: Host, scenario: Scenario) {
       rows: (device, field, fromMs, toMs) => [
         host
           .stored(names.ownName(device))
-          .flatMap(({ takenMs, metrics }): FieldRow[] => (takenMs >= fromMs && takenMs < toMs ? [[takenMs, metrics[field]]] : [])),
+          .flatMap(({ takenMs, metrics }): FieldRow[] =>
+            takenMs >= fromMs && takenMs < toMs ? [[takenMs, metrics[field]]] : [],
+          ),
       ],
     },
   });

@@ -143,7 +143,14 @@ class Run {
   }
 
   #startSensor(device: Device): void {
-    const truth = { name: device.name, valueCel: 0, isDark: false, warmings: 0, breachMs: Infinity, outageMs: Infinity };
+    const truth = {
+      name: device.name,
+      valueCel: 0,
+      isDark: false,
+      warmings: 0,
+      breachMs: Infinity,
+      outageMs: Infinity,
+    };
     const excuses = { isSwitchExcused: false };
     this.#sensors.set(device, { ...truth, ...excuses, isWarm: false, queue: [], offlineUntilMs: 0 });
     const repeat = (afterMs: number): unknown =>

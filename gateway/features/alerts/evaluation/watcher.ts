@@ -384,7 +384,8 @@ export class Watcher {
     const { site, directory, devices, writer } = this.#options;
     if (this.#nowMs - atMs > EVENT_AGE_MS_MAX) return;
     const entry = this.#entryOf(device) ?? {};
-    const reads = (input: Input): string | undefined => events.find((name) => !input.window && readsField(input, name, entry));
+    const reads = (input: Input): string | undefined =>
+      events.find((name) => !input.window && readsField(input, name, entry));
     const groups = this.#watched(device).rules.thresholds.filter(({ input }) => reads(input));
     for (const rule of new Set(groups.flatMap(({ rules }) => rules))) {
       // Allows for a device's clock that is a little slow.

@@ -16,27 +16,42 @@ it('evaluates windows in alerts, automations and formulas, from the store and ac
   };
   let client = await connect();
   const send = (device: string, values: object, agoMs = 0) =>
-    client.publishAsync(`mesh/v1/home/${device}/state`, JSON.stringify({ ts: Math.floor(clock.wallMs() - agoMs), ...values }), { qos: 1 });
-  const texts = async () => (await callGateways(node.endpoints, ALERTS.view, { query: { units: 'metric' } })).active.filter(({ state }) => state === 'firing').map(({ text }) => text).sort();
+    client.publishAsync(
+      `mesh/v1/home/${device}/state`,
+      JSON.stringify({ ts: Math.floor(clock.wallMs() - agoMs), ...values }),
+      { qos: 1 },
+    );
+  const texts = async () =>
+    (await callGateways(node.endpoints, ALERTS.view, { query: { units: 'metric' } })).active
+      .filter(({ state }) => state === 'firing')
+      .map(({ text }) => text)
+      .sort();
   const shows = (...expected: unknown[]) => eventually(async () => expect(await texts()).toEqual(expected));
-  const computed = async (device: string) => (await node.json(`device show ${device}`)).values?.loss;
+  const computed = async (device: string) => (await node.json(`device show ${device}`)).metrics?.loss;
 
   for (let minutes = 70; minutes > 0; minutes--)
     await send('hive', { weight: minutes > 30 ? 40 : 37, temp_f: 50, pump: minutes % 10 === 0 }, minutes * MINUTE_MS);
   await send('hive', { weight: 37, temp_f: 50, pump: false, event: 'swarm' });
   await eventually(() => node.cli('metric set hive event --kind event'));
+  await node.cli('metric set hive weight --unit kg');
 
   const added = await node.json('alert add swarm --device hive --when', 'change(weight, 1h) < -2');
   expect(added.warnings).toEqual([]);
   await node.cli('alert add warm --device hive --when', 'mean(any temperature, 10m) > 46.4 °F');
   await node.cli('alert add busy --device hive --when', 'count(pump, today) >= 8');
   await node.cli('alert add restless --device hive --when', 'count(event == swarm, 1h) >= 2');
-  const firing = ['hive: Temp f mean in 10 min is 10 °C, above 8 °C', 'hive: Weight change in 1 h is -3 kg, below -2 kg'];
+  const firing = [
+    'hive: Temp f mean in 10 min is 10 °C, above 8 °C',
+    'hive: Weight change in 1 h is -3 kg, below -2 kg',
+  ];
   await shows(...firing);
 
   // A late reading adds a start of the pump, and another swarm.
   await send('hive', { pump: true, event: 'swarm' }, 15.5 * MINUTE_MS);
-  firing.unshift(expect.stringMatching(/Event == swarm: count in 1 h is 2/), expect.stringMatching(/Pump count today is 8/));
+  firing.unshift(
+    expect.stringMatching(/Event == swarm: count in 1 h is 2/),
+    expect.stringMatching(/Pump count today is 8/),
+  );
   await shows(...firing);
 
   await node.cli('metric add hive loss --formula', 'change(weight, 1h)');
@@ -59,7 +74,9 @@ it('evaluates windows in alerts, automations and formulas, from the store and ac
   // A new device has too few readings: the rule says so, and the switch stays in its safe state.
   const plug = await TasmotaPlug.attach(client, 'fan');
   await send('room', { temperature: 30 });
-  await eventually(() => node.cli('automation add cool --device room --switch fan --when', 'mean(temperature, 2m) > 25'));
+  await eventually(() =>
+    node.cli('automation add cool --device room --switch fan --when', 'mean(temperature, 2m) > 25'),
+  );
   await node.cli('alert add hot --device room --when', 'mean(temperature, 2m) > 25');
   const report = async (times: number) => {
     for (let count = 0; count < times; count++) {
