@@ -95,7 +95,7 @@ export { MOVE_PATH, type MoveStep, type MoveStepRequest, moveStepRequestSchema, 
 export { nearNames } from './near-names.ts';
 export { type Periods, periodsOf, QUARTER_MS, widened } from './periods.ts';
 export { ALL_TIME, clipped, type TimeRange, timeMsOf, timeRangeOf } from './selection.ts';
-export type { FieldRow, Source, SurveySource } from './source.ts';
+export type { FieldRow, Scan, Source, SurveySource } from './source.ts';
 export { daysOf, type FieldRange, hasExpired, historyStartMs, summariesOf } from './summaries.ts';
 export { BYTE_ORDER_MARK, columnsOf, csvEncoder, type Encoder, localTime, ndjsonEncoder } from './text-formats.ts';
 export { type Traits, WindowBuckets } from './window.ts';

@@ -86,6 +86,7 @@ Examples:
 Operators: + - * / % ^, < <= > >= == !=, and, or, not, CONDITION ? A : B
 Functions: dew_point(°C, %), vpd(°C, %), absolute_humidity(°C, %), sea_level_pressure(hPa, metres, °C),
            abs, min, max, avg, round, floor, ceil, sqrt, pow, exp, ln, log10, clamp
+Over a window: change, rate (per hour), mean, min, max and count, as in mean(temperature, 10m) or count(pump, today)
 A missing or stale input gives no value. A new device name creates a virtual device, which reports whenever its inputs do.
 ${PROFILE_HELP}
 

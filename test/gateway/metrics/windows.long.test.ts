@@ -137,7 +137,10 @@ it.each(
     for (const late of waiting.splice(0)) site.send(...late);
     if (random.below(40) === 0) site.start();
     if (random.below(60) === 0) site.windows.forget(new Set([site.table.rowOf('s', site.device).shard]));
-    if (random.below(60) === 0) site.windows.drop(site.device, (site.device += 'x'));
+    if (random.below(60) === 0) {
+      site.windows.drop(site.device, `${site.device}x`);
+      site.device += 'x';
+    }
 
     if (round % 2 === 0) continue;
     const startMs = nowMs - (nowMs % MINUTE_MS) - 59 * MINUTE_MS;
