@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { errnoOf, type LatticeError } from '../core/base/errors/index.ts';
 import { systemClock, waitAtMost } from '../core/base/time/index.ts';
-import type { Connection, Events } from './api.d.ts';
+import type { Connection, Events } from './types.ts';
 
 const FIRST_ATTEMPT_MS = 5_000;
 

@@ -1,8 +1,8 @@
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { UplinkConfig } from '../core/device/uplink/index.ts';
-import type { DeviceOptions } from './api.d.ts';
 import { DEVICE_OPTIONS, invalid } from './options.ts';
+import type { DeviceOptions } from './types.ts';
 
 const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
 const TIME_WAIT_MS = 10_000;

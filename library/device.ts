@@ -21,6 +21,10 @@ import { ShadowClient } from '../core/device/link/index.ts';
 import { openUplink, SettingsFile, type Uplink, type UplinkLog } from '../core/device/uplink/index.ts';
 import type { DeviceMeta } from '../core/protocol/index.ts';
 import { VERSION } from '../core/version.ts';
+import { ConnectionState } from './connection.ts';
+import { configOf } from './device-config.ts';
+import { checkOptions, DEVICE_OPTIONS, invalid, RUN_OPTIONS } from './options.ts';
+import { checkReading } from './reading.ts';
 import type {
   Counts,
   Device,
@@ -30,11 +34,7 @@ import type {
   MetricDefinitions,
   RunOptions,
   Settings,
-} from './api.d.ts';
-import { ConnectionState } from './connection.ts';
-import { configOf } from './device-config.ts';
-import { checkOptions, DEVICE_OPTIONS, invalid, RUN_OPTIONS } from './options.ts';
-import { checkReading } from './reading.ts';
+} from './types.ts';
 
 /** Exceeds the wait for time sync, so that a program that records one reading and closes gets it sent. */
 const CLOSE_TIMEOUT_MS = 15_000;

@@ -1,9 +1,9 @@
 import { checkVersion, gatewayRequest, readResponse, tryGateways } from '../core/clients/gateway-client/index.ts';
 import { EXPORT } from '../core/operations/export.ts';
-import type { ApiLogin, History } from './api.d.ts';
 import { accountOf } from './http.ts';
 import { API_LOGIN, checkKeys } from './options.ts';
 import { HISTORY_QUERY, type OpenExport, type ReadHistory, readHistory as readWith } from './site/history.ts';
+import type { ApiLogin, History } from './types.ts';
 
 /** Like a site's `history`, in one request with a user's login. Also rejects with CONFIG_INVALID, AUTH_FAILED, CERTIFICATE_INVALID or UNREACHABLE. */
 export const history = ((options: ApiLogin) => readHistory(options)) as ReadHistory<ApiLogin>;

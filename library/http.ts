@@ -5,8 +5,8 @@ import { certificateError, type DeviceTls, readDeviceTls, tlsOptions } from '../
 import { urlForLogin } from '../core/net/http/plaintext.ts';
 import { httpStream, transportOf } from '../core/net/http/request.ts';
 import { tlsUrl } from '../core/net/index.ts';
-import type { ApiLogin } from './api.d.ts';
 import { invalid } from './options.ts';
+import type { ApiLogin } from './types.ts';
 
 const CONNECT_TIMEOUT_MS = 5_000;
 /** A store may work this long between two parts of a response. It applies to an export; other requests have a time limit. */

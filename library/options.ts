@@ -5,7 +5,7 @@ import { type DeviceTls, readDeviceTls } from '../core/device/tls/index.ts';
 import { urlForLogin } from '../core/net/http/plaintext.ts';
 import { isTlsUrl, tlsUrl } from '../core/net/index.ts';
 import { brokerUrlSchema, isMeshName, parseMeshTopic } from '../core/protocol/index.ts';
-import type { ApiLogin, DeviceOptions, Login, RunOptions, SubscribeOptions } from './api.d.ts';
+import type { ApiLogin, DeviceOptions, Login, RunOptions, SubscribeOptions } from './types.ts';
 
 /** A schema for every key of the public type, so that an option cannot be declared and then refused. */
 type Shape<Options> = Record<keyof Options, z.ZodType>;

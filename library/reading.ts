@@ -1,6 +1,6 @@
 import { LatticeError } from '../core/base/errors/index.ts';
 import { isMetricName, isObject, parseReading, type Values, valuesOf } from '../core/protocol/index.ts';
-import type { Reading } from './api.d.ts';
+import type { Reading } from './types.ts';
 
 const HEADER = ['ts', 'seq', 'boot', 'tq'];
 

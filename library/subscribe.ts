@@ -4,10 +4,10 @@ import { systemRandom } from '../core/base/random/index.ts';
 import { systemClock as clock, repeat } from '../core/base/time/index.ts';
 import { brokerClient, type ConnectionEnd, connectError, isTurnedAway, Roaming } from '../core/device/link/index.ts';
 import { BROKERS_TOPIC, isStreamTopic, MISSED_TOPIC, type Missed, streamTopic } from '../core/protocol/index.ts';
-import type { Reading, SubscribeOptions, Subscription, Values } from './api.d.ts';
 import { ConnectionState } from './connection.ts';
 import { checkOptions, SUBSCRIBE_OPTIONS } from './options.ts';
 import { streamedReading } from './reading.ts';
+import type { Reading, SubscribeOptions, Subscription, Values } from './types.ts';
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const KEEPALIVE_S = 30;

@@ -1,6 +1,6 @@
 import type { DeviceDefinition, MetricValues } from '../../core/device/definition/types.d.ts';
 import type { DEVICE_VIEW, Device as DeviceView } from '../../core/operations/device-view.ts';
-import type { Json, Values } from '../api.d.ts';
+import type { Json, Values } from '../types.ts';
 import type { Api, RequestOf, RequestOptions } from './api.ts';
 
 /** Keeps the URL within a server's limit of 16 KiB, with names of 64 characters. */

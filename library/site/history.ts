@@ -3,7 +3,7 @@ import { LatticeError, textOf } from '../../core/base/errors/index.ts';
 import { errorOf, type Input } from '../../core/clients/gateway-client/index.ts';
 import { AGGREGATE_COLUMNS, type ExportRow, readEvents } from '../../core/history/events.ts';
 import type { EXPORT } from '../../core/operations/export.ts';
-import type * as api from '../api.d.ts';
+import type * as api from '../types.ts';
 
 /** A result is held in memory, at about 100 bytes a value, and three times that while it is read. */
 const VALUES_MAX = 1_000_000;

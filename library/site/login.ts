@@ -5,8 +5,8 @@ import { tryParseJson } from '../../core/base/bytes/index.ts';
 import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { assertContext, contextDir, currentContext, LOCAL } from '../../core/site/local-mesh/contexts.ts';
 import { hasCertificates, loadEndpoints } from '../../core/site/local-mesh/endpoints.ts';
-import type { ApiLogin } from '../api.d.ts';
 import { API_LOGIN, checkKeys, invalid } from '../options.ts';
+import type { ApiLogin } from '../types.ts';
 
 /** Either a login, as `lattice user add --json` prints it, or where to find one. Without any, see `openSite`. */
 export interface SiteLogin extends ApiLogin {

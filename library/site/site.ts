@@ -2,7 +2,7 @@ import type { Account, Output } from '../../core/clients/gateway-client/index.ts
 import type { ALERTS } from '../../core/operations/alerts.ts';
 import { EXPORT } from '../../core/operations/export.ts';
 import { SITE } from '../../core/operations/site.ts';
-import type { StoredReading, Values } from '../api.d.ts';
+import type { StoredReading, Values } from '../types.ts';
 import { type Api, apiOf, type RequestOptions } from './api.ts';
 import { consumeWith } from './consume.ts';
 import {

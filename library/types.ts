@@ -1,4 +1,5 @@
 /* The options and results of the library's functions. The build generates the package's types from these and the source. */
+import type { LatticeError } from '../core/base/errors/index.ts';
 import type { DeviceMethod, DeviceSettings } from '../core/device/definition/types.d.ts';
 
 export type * from '../core/device/definition/types.d.ts';
@@ -145,7 +146,7 @@ export interface HistoryOptions extends ApiLogin {
   from?: Date | number | string | undefined;
   /** Not included. Default: no limit. */
   to?: Date | number | string | undefined;
-  /** An AbortSignal. */
+  /** Aborts the request. */
   signal?: { readonly aborted: boolean } | undefined;
 }
 
