@@ -77,3 +77,15 @@ it('tells a subscriber that its queue is on a node that is down [full]', async (
   await eventually(() => expect(moved.got).toContain(1));
   await eventually(async () => expect((await statusOf(one)).stdout).not.toMatch(/lacks/));
 });
+
+it('counts the readings of a session that expires [full]', async () => {
+  const { node, clock } = await startSite({ settings: { broker: { limits: { sessionExpiryMs: 600_000 } } } });
+  const login = await addReader(node);
+  await (await listen(node, login)).close();
+  await publish(node, 1, 2);
+  await eventually(async () => expect(await node.json('status')).toMatchObject({ brokers: [{ queued: 2 }] }));
+  await clock.advance(720_000, { stepMs: 20_000 });
+  await eventually(async () => expect((await statusOf(node)).stdout).toMatch(/"erp" of rita dropped 2 readings/));
+  const back = await listen(node, login);
+  await eventually(() => expect(back.warnings).toEqual([expect.stringMatching(/ 2 readings/)]));
+});

@@ -1,6 +1,7 @@
 import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
 import type { ChangedRow } from '../../../core/clients/store-client/index.ts';
 import { HEADER_FIELDS } from '../../../core/history/erasure.ts';
+import { ALL_TIME } from '../../../core/history/index.ts';
 import { compareBytes, formatSeriesKey } from '../../../core/inputs/line-protocol/index.ts';
 import { isRawField, type ReadingPoint } from '../../../core/protocol/index.ts';
 import { encodePosition, idOf, type Position, textOf } from './position.ts';
@@ -85,7 +86,8 @@ export class Reader {
     }
     const page = await nextPage(this.#stores, position, isWanted, this.#limit);
     // A page of long histories covers few series, and listing more would cost more than reading.
-    this.#limit = page.position.round ? Math.min(SERIES_MAX, 16 + 2 * page.blocks.length) : SERIES_MAX;
+    const isCut = (page.position.round?.timeMs ?? ALL_TIME.toMs) < ALL_TIME.toMs;
+    this.#limit = isCut ? Math.min(SERIES_MAX, 16 + 2 * page.blocks.length) : SERIES_MAX;
     const sent = new Set(page.events.some(({ type }) => type === 'reset') ? [] : position.sent);
     const times = new Set([...sent, ...this.#live.keys()].map((id) => Number.parseInt(id, 10)));
     for (const block of times.size > 0 ? page.blocks : [])
