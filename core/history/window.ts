@@ -49,8 +49,6 @@ export class WindowBuckets {
   /** The result of the last `#baseAt`, from which the next one searches. */
   #base = -1;
   #bucketEndMs = -Infinity;
-  /** When the last pause ended that may be a gap. */
-  #resumedMs = -Infinity;
   #trusted = Number.NaN;
 
   constructor(window: Window, traits: Traits, midnightBefore: (atMs: number) => number) {
@@ -126,7 +124,6 @@ export class WindowBuckets {
   }
 
   #open(atMs: number, value: number): void {
-    if (atMs - this.lastMs > GAP_MS_MIN) this.#resumedMs = atMs;
     if (this.#length * WIDTH === this.#cells.length) {
       const dropped = Math.max(0, this.#baseAt(this.startOf(atMs)) + 1 - BEFORE);
       const kept = this.#cells.subarray(dropped * WIDTH);
@@ -161,28 +158,27 @@ export class WindowBuckets {
     return bucket >= 0 && this.#at(bucket, FIRST_MS) >= startMs - this.lookBackMs;
   }
 
-  /** Gives the time until which a bucket's last value counts, by the rule of exports. Undefined if each counts until the next. */
-  #holds(base: number, startMs: number, nowMs: number): ((bucket: number) => number) | undefined {
-    if (this.#traits.isHeld || (this.#resumedMs < startMs && nowMs - this.lastMs <= GAP_MS_MIN)) return undefined;
-    let first = base + 1;
-    while (first > base + 1 - BEFORE && this.#isKept(first - 1, startMs)) first--;
+  /** The time until which a bucket's last value counts, by the rule of exports. */
+  #untilMs(bucket: number, startMs: number, nowMs: number): number {
+    const nextMs = bucket + 1 < this.#length ? this.#at(bucket + 1, FIRST_MS) : nowMs;
+    if (this.#traits.isHeld || nextMs - this.#at(bucket, LAST_MS) <= GAP_MS_MIN) return nextMs;
+    let first = this.#base + 1;
+    while (first > this.#base + 1 - BEFORE && this.#isKept(first - 1, startMs)) first--;
     const summaries: Summary[] = [];
-    for (let bucket = first; bucket < this.#length; bucket++) {
-      const [timeMs, count, last] = [this.#at(bucket, FIRST_MS), this.#at(bucket, COUNT), this.#at(bucket, LAST)];
-      const widthMs = ((this.#at(bucket, LAST_MS) - timeMs) * count) / Math.max(1, count - 1);
-      summaries.push({ timeMs, widthMs, count, last, min: last, max: this.#at(bucket, MAX), sum: count * last });
+    for (let each = first; each < this.#length; each++) {
+      const [timeMs, count, last] = [this.#at(each, FIRST_MS), this.#at(each, COUNT), this.#at(each, LAST)];
+      const widthMs = ((this.#at(each, LAST_MS) - timeMs) * count) / Math.max(1, count - 1);
+      summaries.push({ timeMs, widthMs, count, last, min: last, max: this.#at(each, MAX), sum: count * last });
     }
-    return (bucket) =>
-      Math.min(heldUntilMs(summaries, bucket - first, nowMs), summaries[bucket - first + 1]?.timeMs ?? nowMs);
+    return Math.min(heldUntilMs(summaries, bucket - first, nowMs), nextMs);
   }
 
   /** From the value at the window's start to the present one. After a gap at the start, from the window's first reading. */
   #change(fn: 'change' | 'rate', base: number, startMs: number, nowMs: number): number | undefined {
     const last = this.#length - 1;
     if (!this.#isKept(last, startMs)) return undefined;
-    const untilMs = this.#holds(base, startMs, nowMs);
-    if (untilMs !== undefined && untilMs(last) < nowMs) return undefined;
-    const hasBase = this.#isKept(base, startMs) && (untilMs === undefined || untilMs(base) >= startMs);
+    if (this.#untilMs(last, startMs, nowMs) < nowMs) return undefined;
+    const hasBase = this.#isKept(base, startMs) && this.#untilMs(base, startMs, nowMs) >= startMs;
     const fromMs = hasBase ? this.#at(base, LAST_MS) : this.#at(base + 1, FIRST_MS);
     if (nowMs - fromMs < COVERED_MIN * (nowMs - startMs)) return undefined;
     const from = hasBase ? this.#at(base, LAST) : this.#at(base + 1, FIRST);
@@ -224,12 +220,11 @@ export class WindowBuckets {
 
   #total(fn: Window['fn'], base: number, startMs: number, nowMs: number): number | undefined {
     const { counts } = this.#traits;
-    const untilMs = this.#holds(base, startMs, nowMs);
     const hasBase = this.#isKept(base, startMs);
     let [min, max, area, coveredMs, hits, endMs] = [Infinity, -Infinity, 0, 0, 0, -Infinity];
     for (let bucket = hasBase ? base : base + 1; bucket < this.#length; bucket++) {
       const [lastMs, last] = [this.#at(bucket, LAST_MS), this.#at(bucket, LAST)];
-      endMs = untilMs?.(bucket) ?? (bucket + 1 < this.#length ? this.#at(bucket + 1, FIRST_MS) : nowMs);
+      endMs = this.#untilMs(bucket, startMs, nowMs);
       const heldMs = Math.max(0, endMs - Math.max(lastMs, startMs));
       area += last * heldMs;
       coveredMs += heldMs;

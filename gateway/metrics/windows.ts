@@ -18,7 +18,8 @@ export interface WindowsOptions {
   /** Mesh time. */
   clock: Clock;
   timeZone: () => string;
-  history: {
+  /** Without it, a window has the readings since its first `read`, and is kept for good. */
+  history?: {
     /** Resolves once the store has the readings that this gateway has taken so far. */
     settled(): Promise<void>;
     /** Pages of a field's values, oldest first. A value is in the first column that is not null. */
@@ -161,7 +162,7 @@ export class Windows {
     const about = { device, field, window, isQuantity: input.isQuantity === true };
     // biome-ignore format: a table
     const tracked: Tracked = {
-      device, field, window, isQuantity: about.isQuantity, isStaged, buckets: this.#emptyFor(about), isLoaded: false,
+      device, field, window, isQuantity: about.isQuantity, isStaged, buckets: this.#emptyFor(about), isLoaded: !this.#options.history,
       atMs: this.#options.clock.wallMs(), offsetMs: 0, readAt: this.#ticks, restsUntilMs: -Infinity,
       isCopy: !this.isLocal(device), shard: NONE, boot: undefined, order: NONE, arrived: undefined,
     };
@@ -224,7 +225,8 @@ export class Windows {
         if (tracked.isCopy) this.#outdated.add(tracked);
       }
       if (hasAged) for (const listener of this.#listeners) listener(device);
-      if (this.#ticks % 60 === 0) this.#remove(device, ({ readAt }) => (this.#ticks - readAt) * TICK_MS > UNREAD_MS);
+      if (this.#ticks % 60 === 0 && this.#options.history)
+        this.#remove(device, ({ readAt }) => (this.#ticks - readAt) * TICK_MS > UNREAD_MS);
     }
     if (this.#outdated.size > 0) void this.#startRound();
     if (this.size > 0) this.#timer.arm();
@@ -248,7 +250,8 @@ export class Windows {
 
   async #refillAll(due: Tracked[]): Promise<void> {
     const { history, clock } = this.#options;
-    if (due.length === 0) return;
+    if (history === undefined) this.#outdated.clear();
+    if (history === undefined || due.length === 0) return;
     for (const tracked of due) {
       this.#outdated.delete(tracked);
       tracked.arrived = [];
@@ -259,7 +262,7 @@ export class Windows {
         const isKept = (): boolean => this.#devices.get(tracked.device)?.includes(tracked) === true;
         try {
           await settled;
-          const rows = isKept() ? await this.#refill(tracked) : 0;
+          const rows = isKept() ? await this.#refill(tracked, history) : 0;
           tracked.restsUntilMs = clock.monotonicMs() + Math.max(REST_MS.min, rows * REST_MS.perRow);
         } catch {
           // Without the store, the window has the readings that arrive. `status` reports the outage.
@@ -274,8 +277,8 @@ export class Windows {
   }
 
   /** Returns the number of rows that it has read. */
-  async #refill(tracked: Tracked): Promise<number> {
-    const { history, clock } = this.#options;
+  async #refill(tracked: Tracked, history: NonNullable<WindowsOptions['history']>): Promise<number> {
+    const { clock } = this.#options;
     const { device, field } = tracked;
     // Readings beyond this are from before the clock was set back.
     const toMs = Math.ceil(clock.wallMs() - Math.min(0, tracked.offsetMs)) + MINUTE_MS;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connectAsync } from 'mqtt';
 import { eventually } from '../../cli/clients/eventually.ts';
-import { HOUR_MS, MINUTE_MS, systemClock } from '../../core/base/time/index.ts';
+import { MINUTE_MS, systemClock } from '../../core/base/time/index.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import { SITE } from '../../core/site/local-mesh/index.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';
@@ -28,6 +28,7 @@ Exit code 1 when a goal is missed, 2 when it cannot run.
   --help        this text`;
 
 const RATIO_MAX = 1.5;
+const PAST_MINUTES = 66;
 const READINGS_PER_ROUND = 6;
 const WAIT = [10 * MINUTE_MS, 500] as const;
 
@@ -36,6 +37,7 @@ const [devices, rounds] = [wholeNumber('devices', options.devices, 10_000), whol
 
 await runIn(tmpdir(), 'bench-windows', async (folder) => {
   await using cleanup = new AsyncDisposableStack();
+  // The sites start one after the other, since two could choose the same ports.
   const sides = await Array.fromAsync(['weight < 2', 'change(weight, 1h) < -2'], (when) =>
     siteWith(when, folder, cleanup),
   );
@@ -46,6 +48,7 @@ await runIn(tmpdir(), 'bench-windows', async (folder) => {
       const beforeMs = cpuMs(pid);
       for (let count = 0; count < READINGS_PER_ROUND; count++) await report();
       await drained();
+      console.error(`round ${round}, site ${at}: ${cpuMs(pid) - beforeMs} CPU-ms`);
       if (round > 0) costsUs[at]?.push((1_000 * (cpuMs(pid) - beforeMs)) / devices / READINGS_PER_ROUND);
     }
   const [plainUs = 0, windowUs = 0] = costsUs.map(median);
@@ -79,12 +82,13 @@ async function siteWith(when: string, folder: string, cleanup: AsyncDisposableSt
     Array.from({ length: devices }, (_, at) => meshTopic(SITE, `d${at}`, 'state')),
   ];
   let sent = 0;
-  const report = async (ts?: number): Promise<void> => {
-    const [normal, low] = [40 + (++sent % 7) / 10, 1].map((weight) =>
-      JSON.stringify({ ts, weight, temperature: 20, humidity: 50 + (sent % 5) }),
-    );
-    const payloadOf = (at: number) => (at === devices - 1 && ts === undefined ? low : normal) as string;
-    await Promise.all(topics.map((topic, at) => client.publishAsync(topic, payloadOf(at), { qos: 1 })));
+  const readingOf = (weight = 40 + (sent % 7) / 10) => ({ weight, temperature: 20, humidity: 50 + (sent % 5) });
+  const publish = (payloadOf: (at: number) => string) =>
+    Promise.all(topics.map((topic, at) => client.publishAsync(topic, payloadOf(at), { qos: 1 })));
+  const report = async (): Promise<void> => {
+    sent++;
+    const [normal, low] = [JSON.stringify(readingOf()), JSON.stringify(readingOf(1))];
+    await publish((at) => (at === devices - 1 ? low : normal));
   };
   const drained = () =>
     eventually(
@@ -98,7 +102,10 @@ async function siteWith(when: string, folder: string, cleanup: AsyncDisposableSt
       ...WAIT,
     );
   const startMs = Math.floor(systemClock.wallMs());
-  for (let agoMs = HOUR_MS; agoMs > 0; agoMs -= MINUTE_MS) await report(startMs - agoMs);
+  const past = JSON.stringify(
+    Array.from({ length: PAST_MINUTES }, () => ({ ts: startMs - (PAST_MINUTES - sent++) * MINUTE_MS, ...readingOf() })),
+  );
+  await publish(() => past);
   await report();
   await drained();
   const beforeMs = cpuMs(pid);

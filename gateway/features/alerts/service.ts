@@ -67,7 +67,6 @@ import {
 import { Engine, type EngineOptions } from './engine/engine.ts';
 import { silenceNotice, tallyOf } from './evaluation/silence-notice.ts';
 import type { FactChange } from './no-data/lost-coverage.ts';
-import { type PreviewOptions, preview } from './trial/preview.ts';
 import type { Version } from './past/replay.ts';
 import { RuleLog } from './past/rule-log.ts';
 import { type Draft, existing, plain, RuleBook, type RuleChange, type RuleRequest } from './setup/rule-book.ts';
@@ -76,6 +75,7 @@ import { type Archived, completeSinceMs, eventsOf, isRecorded, versionAt } from 
 import type { AlertState } from './state/mirror.ts';
 import { movedEvents, presentName } from './state/moves.ts';
 import { stateWrites } from './state/records.ts';
+import { type PreviewOptions, preview } from './trial/preview.ts';
 import { currentOf } from './views/current.ts';
 import { metricAlerts } from './views/metric-alerts.ts';
 import { byUrgency, countAlerts } from './views/paging.ts';
@@ -288,7 +288,7 @@ export class AlertService {
     await labels.load();
     const devices = Array.from(this.#options.devices.lastSeen(site), ([name]) => name).filter((name) => !isProbe(name));
     const [{ directory }, toMs] = [this.engine, Math.floor(clock.wallMs())];
-    return preview(request, { ...store, devices, directory, toMs, log });
+    return preview(request, { ...store, devices, directory, toMs, log, timeZone: this.#options.timeZone() ?? 'UTC' });
   }
 
   async edit(name: string, change: RuleChange, by: string, revision?: string): Promise<AlertRule> {

@@ -18,7 +18,7 @@ const STEPS_PER_TURN = 100;
 
 export interface PreviewOptions
   extends Pick<SampleOptions, 'source' | 'toMs'>,
-    Pick<TrialOptions, 'directory' | 'log'> {
+    Pick<TrialOptions, 'directory' | 'log' | 'timeZone'> {
   devices: Iterable<string>;
   isCancelled(): boolean;
 }

@@ -4,10 +4,20 @@ import type { AlertPreview } from '../../../../core/operations/alerts.ts';
 import type { MetricValue } from '../../../../core/protocol/index.ts';
 import { DeviceLimits } from '../../../devices/live-state/index.ts';
 import { type DeviceEntry, DeviceRegistry } from '../../../devices/registry/index.ts';
-import { LatestFeed } from '../../../latest/index.ts';
+import { LatestFeed, windowTraits } from '../../../latest/index.ts';
+import { Windows } from '../../../metrics/index.ts';
 import { FLAGS, ReadingBatch, SeriesTable } from '../../../series/index.ts';
 import { Groups, type Part, sharesMessageWith } from '../../notifications/index.ts';
-import { type Alerts, type Observation, occurred, type Rule, step, subjectOf, type Transition } from '../core/index.ts';
+import {
+  type Alerts,
+  type Observation,
+  occurred,
+  type Rule,
+  samplesIn,
+  step,
+  subjectOf,
+  type Transition,
+} from '../core/index.ts';
 import { locationsOf } from '../delivery/source.ts';
 import { Watcher } from '../evaluation/watcher.ts';
 import { sensorOf } from '../no-data/no-data.ts';
@@ -22,6 +32,7 @@ export interface TrialOptions {
   entries: Map<string, DeviceEntry>;
   directory: Directory;
   fromMs: number;
+  timeZone: string;
   /** The resolution of the timers that no reading or alert gives an exact time. */
   tickMs: number;
   log: Logger;
@@ -66,11 +77,16 @@ export class Trial {
     const { rule, entries, fromMs, tickMs, log } = options;
     const [clock, entryOf] = [Object.assign(new CoarseClock(fromMs), { tickMs }), entries.get.bind(entries)];
     [this.#options, this.#clock, this.#dueMs] = [options, clock, fromMs];
+    const traitsOf = (device: string, field: string) => windowTraits(field, entries.get(device));
+    const windows = new Windows({ clock, timeZone: () => options.timeZone, traitsOf });
     for (const entry of entries.values()) {
+      // Opens the windows before the first reading, and while the entry still shows what its metrics are.
+      for (const input of rule.condition.kind === 'threshold' ? rule.condition.inputs : [])
+        samplesIn(entry, input, (field) => windows.read(entry.device, field, input));
       Object.assign(entry, { metrics: {}, raw: undefined, lastSeenMs: undefined });
       this.#registry.noteInput('', entry.device, entry.input, undefined);
     }
-    this.#latest = new LatestFeed({ site: '', clock, entryOf, log });
+    this.#latest = new LatestFeed({ site: '', clock, entryOf, log, windows });
     const [rules, nothing] = [new Map([[rule.name, rule]]), () => undefined];
     const sent = (key: string) => this.#observed.findLast(({ device, occurrence }) => device === key && !occurrence);
     // biome-ignore format: a table

@@ -87,3 +87,16 @@ it('reports a month without readings, stops when cancelled, and refuses nodes an
   for (let at = 0; at < 100; at++) site.send(`room-${at}`, warm);
   await expect(tried(site, { when }, [])).rejects.toThrow('over 100 sensors');
 });
+
+it('evaluates windows, which also age between readings', async () => {
+  site.send('room', { weight: 40, pump: false });
+  const readings = Array.from({ length: 60 }, (_, at) =>
+    ago((60 - at) * 10 * MINUTE_MS, { weight: at < 20 ? 40 : 37, ...(at < 12 && { pump: at % 2 === 1 }) }),
+  );
+  const { atMs } = readings[20];
+  expect((await tried(site, { when: 'change(weight, 1h) < -2' }, readings)).alarms).toMatchObject([{ atMs }]);
+  expect(await tried(site, { when: 'count(pump, 3h) >= 6' }, readings)).toMatchObject({
+    alarms: [{ atMs: readings[11].atMs }],
+    isFiring: false,
+  });
+});

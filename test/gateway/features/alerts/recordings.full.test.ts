@@ -88,6 +88,7 @@ it.each(FILES)('reports every silence of 4 hours in %s, in few messages', async 
 const RULES = [
   ['a limit', (limit: number) => ({ when: `any temperature > ${limit}` })],
   ['a duration', (limit: number) => ({ when: `temperature > ${limit}`, forMs: 25 * MINUTE })],
+  ['a window', (limit: number) => ({ when: `max(temperature, 3h) > ${limit}` })],
 ] as const;
 
 it.each(FILES.flatMap((file) => RULES.map(([name, ruleOf]) => ({ file, name, ruleOf }))))(

@@ -29,7 +29,8 @@ import type { ProbeState, Report } from '../../../../gateway/features/alerts/cor
 import { AlertService } from '../../../../gateway/features/alerts/index.ts';
 import type { Reporting } from '../../../../gateway/features/alerts/no-data/reporting-log.ts';
 import { Notifications } from '../../../../gateway/features/notifications/index.ts';
-import { LatestFeed } from '../../../../gateway/latest/index.ts';
+import { LatestFeed, windowTraits } from '../../../../gateway/latest/index.ts';
+import { Windows } from '../../../../gateway/metrics/index.ts';
 import { FLAGS, SeriesTable } from '../../../../gateway/series/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { batchOf } from '../../series/batch-of.ts';
@@ -300,6 +301,11 @@ export class Site {
       clock: this.clock,
       entryOf: (device) => this.devices.get(device),
       log,
+      windows: new Windows({
+        clock: this.clock,
+        timeZone: () => 'UTC',
+        traitsOf: (device, field) => windowTraits(field, this.devices.get(device)),
+      }),
     });
     const gateway = { latest, detector, table, registry } as Gateway;
     const { group } = this;

@@ -54,6 +54,9 @@ it('evaluates windows in alerts, automations and formulas, from the store and ac
   );
   await shows(...firing);
 
+  const tried = await node.json('alert add trial --device hive --dry-run --when', 'change(weight, 1h) < -2');
+  expect(JSON.stringify(tried)).toContain('"firings":1');
+
   await node.cli('metric add hive loss --formula', 'change(weight, 1h)');
   await eventually(async () => {
     await send('hive', { weight: 36.5, temp_f: 50, pump: false });
