@@ -2,6 +2,7 @@ import type { Builder, Dataquery } from '@grafana/grafana-foundation-sdk/cog';
 import {
   BigValueColorMode,
   BigValueGraphMode,
+  GraphDrawStyle,
   LegendDisplayMode,
   LegendPlacement,
   ReduceDataOptionsBuilder,
@@ -104,6 +105,13 @@ export function meanChart({ caveat }: Dialect, spec: Omit<ChartSpec, 'gapMs'>): 
   return chart({ ...spec, description, gapMs: GAP_MS.readings })
     .showPoints(VisibilityMode.Always)
     .pointSize(3);
+}
+
+/** Points without a line between them. */
+export function marksChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPanel {
+  return chart({ ...spec, gapMs: 0, min: 0 })
+    .drawStyle(GraphDrawStyle.Points)
+    .pointSize(9);
 }
 
 export function readingRateChart(spec: Omit<ChartSpec, 'gapMs'>): TimeSeriesPanel {

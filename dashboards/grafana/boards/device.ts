@@ -3,10 +3,26 @@ import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { board } from '../board.ts';
 import { type Dialect, PICKED } from '../dialects/dialect.ts';
-import { meanChart, type PanelSpec, readingRateChart, stat, stateTimeline, table, timeline } from '../panels.ts';
+import {
+  marksChart,
+  meanChart,
+  type PanelSpec,
+  readingRateChart,
+  stat,
+  stateTimeline,
+  table,
+  timeline,
+} from '../panels.ts';
 
 const scope = ['site', 'device'] as const;
 const picked = { measurement: MEASUREMENTS.reading, field: PICKED, scope, name: PICKED };
+
+const EVENTS = {
+  title: 'Events',
+  description: 'A mark for each interval with events, such as button presses. Its height is their number.',
+  width: 24,
+  height: 5,
+};
 
 const LINES = [
   ['mean', 'mean'],
@@ -28,6 +44,7 @@ export function device(dialect: Dialect): Dashboard {
     width: 24,
     height: 10,
   }).noValue('No measurements. A state is drawn above.');
+  const events = dialect.events?.(scope);
   const unavailable = dialect.texts?.({ ...picked, field: 'unavailable_text', name: 'unavailable' });
   return board(dialect, {
     name: 'device',
@@ -51,6 +68,7 @@ export function device(dialect: Dialect): Dashboard {
         .noValue('0'),
       stateTimeline(dialect, picked, { title: 'State', width: 24, height: 4 }),
       history,
+      ...(events ? [marksChart({ ...EVENTS, targets: [events] }).noValue('No events')] : []),
       readingRateChart({
         title: 'Readings per minute',
         ...dialect.readingRate({ ...picked, name: 'readings' }),

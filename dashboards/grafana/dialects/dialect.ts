@@ -82,6 +82,8 @@ export interface Dialect {
   /** The columns device, lowest, mean and highest. */
   rangeByDevice(selection: Selection): PanelQuery;
   latestReadings(selection: Selection): PanelQuery;
+  /** How often events occurred in each interval; nothing for an interval without one. */
+  events?(scope: Scope): Target;
   texts?(selection: Selection): Target;
   pickers(board: { measurement: string; scope: Scope; isDaily?: boolean }): Picker[];
   alerts(state: 'firing' | 'resolved', scope: Scope): Partial<AnnotationQuery> & Target;

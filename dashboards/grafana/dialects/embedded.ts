@@ -67,6 +67,16 @@ export const embedded: Dialect = {
   states: (selection) => [
     ql.target({ ...lines('last', selection, 'state'), ...ql.PER_INTERVAL, measurement: 'lattice_state' }),
   ],
+  events: (scope) =>
+    ql.target({
+      ...VALUES,
+      ...ql.PER_INTERVAL,
+      filters: [...ql.matching(scope), ['kind', '=', 'event']],
+      calls: ['count'],
+      by: ['title'],
+      fill: 'none',
+      alias: '$tag_title',
+    }),
   lastValues: {
     targets: CURRENT.map((name) =>
       ql.target(
@@ -98,7 +108,7 @@ export const embedded: Dialect = {
       { ...ql.tagValues(view, 'label', ['site']), usual: ALL },
       ql.tagValues(view, 'device', ['site', 'label']),
     ];
-    const metric = { ...ql.tagValues(view, 'metric', scope), usual: 'temperature' };
+    const metric = { ...ql.tagValues(view, 'metric', scope), regex: '/^(?!.*_text$).*/', usual: 'temperature' };
     return [ql.tagValues(view, 'site', []), ...(scope.includes('device') ? devices : []), metric];
   },
   // An account that is restricted to some devices may not read alerts. Selecting the measurement by a regular expression gives such an

@@ -39,6 +39,11 @@ const STATE: Picker = {
   query: `SELECT distinct("list_metric") FROM "${MEASUREMENTS.sensors}"${ql.where([...ql.matching(['site']), ['list_held', '!=', '0']], ql.recent(`${DAYS}d`))}`,
 };
 
+const EVENT: Picker = {
+  name: 'event',
+  query: `SELECT distinct("list_metric") FROM "${MEASUREMENTS.sensors}"${ql.where(ql.matching(['site']), '"list_event" = 1', ql.recent(`${DAYS}d`))}`,
+};
+
 /** A query for one metadata field of the metric selected in the dashboard. The `sensors` measurement holds each sensor's metadata. */
 function listed(field: string, ...conditions: string[]): string {
   const where = ql.where(
@@ -174,6 +179,12 @@ export const influxdb: Dialect = {
     ],
     description: 'Raw readings; empty where they have expired.',
   }),
+  events: (scope) =>
+    ql.target({
+      ...lines('count', { measurement: READING, field: '$event', name: '$event', scope }),
+      ...ql.PER_INTERVAL,
+      fill: 'none',
+    }),
   texts: (selection) => ql.target({ ...lines('last', selection), ...ql.PER_INTERVAL }),
   pickers({ measurement, scope, isDaily }) {
     // Without a time condition, InfluxDB 3 looks only at the last day.
@@ -181,7 +192,13 @@ export const influxdb: Dialect = {
     if (measurement !== READING) return tags;
     const regex = '/^(?!(?:seq|boot|tq|.*_text|.*~raw)$).*/';
     const metric = { name: 'metric', query: `SHOW FIELD KEYS FROM "${READING}"`, regex, usual: 'temperature' };
-    return [...tags, metric, isDaily ? POLICY : STATE, RESOLUTION, scope.includes('device') ? SINCE : CHANGED];
+    return [
+      ...tags,
+      metric,
+      isDaily ? POLICY : STATE,
+      RESOLUTION,
+      ...(scope.includes('device') ? [SINCE, EVENT] : [CHANGED]),
+    ];
   },
   alerts: (state, scope) => ql.alertsFrom(`"${ALERT_MEASUREMENT}"`, state, scope),
 };

@@ -27,42 +27,47 @@ export function sensorPoints(
     sensors.filter(({ start }) => start).sort((one, other) => other.start!.seconds - one.start!.seconds),
     ({ metric }) => metric,
   );
-  const rows = sensors.map(
-    (
-      { scale, shift, row, unit, isState, isLive, start, symbol, rescaled, ...names },
-      at,
-    ): Pick<Point, 'tags' | 'fields'> => {
-      const { device, label, metric, title } = names;
-      const [unitText, namesakes] = [start?.text ?? unit, changed.get(metric)];
-      const starts = start && {
-        start: start.seconds,
-        ...(hasStrings && { start_choice: `${start.seconds}~~${start.text}` }),
-      };
-      const texts = {
-        ...names,
-        sensor: row === 0 ? '-' : title,
-        held: String(isState ? heldDays : 0),
-        // Options for Grafana's drop-down lists, as `VALUE~~DISPLAYED TEXT`.
-        device_choice: `${device}~~${label === device ? label : `${label} (${device})`}`,
-        metric_choice: `${metric}~~${unitText === '' ? title : `${title} (${unitText})`}`,
-        // The row of the device that most recently changed this metric's unit lists all devices that have changed it.
-        ...(namesakes?.[0]?.device === device && { changed: startOf(namesakes).changed }),
-      };
-      // Extra fields for the views in store/influxql/views/. Those convert a sensor's unit only if it has a `quantity`.
-      const forViews = output.isEmbedded && {
-        symbol,
-        ...(names.quantity === '-' ? { scale: 1, shift: 0 } : { scale, shift }),
-        ...(rescaled && { rescaled: JSON.stringify(rescaled) }),
-        ...(at === 0 && tariff && { tariff: JSON.stringify(tariff) }),
-      };
-      return hasStrings
-        ? { tags: { site }, fields: { ...texts, row, live: Number(isLive), ...starts, ...forViews } }
-        : {
-            tags: { ...texts, site, row: String(row) },
-            fields: { since, scale, shift, live: Number(isLive), ...starts },
-          };
-    },
-  );
+  const rows = sensors
+    .filter(({ metric }) => hasStrings || !metric.endsWith('_text'))
+    .map(
+      (
+        { scale, shift, row, unit, isState, isEvent, isLive, start, symbol, rescaled, ...names },
+        at,
+      ): Pick<Point, 'tags' | 'fields'> => {
+        const { device, label, metric, title } = names;
+        const [unitText, namesakes] = [start?.text ?? unit, changed.get(metric)];
+        const starts = start && {
+          start: start.seconds,
+          ...(hasStrings && { start_choice: `${start.seconds}~~${start.text}` }),
+        };
+        const texts = {
+          ...names,
+          sensor: row === 0 ? '-' : title,
+          held: String(isState ? heldDays : 0),
+          // Options for Grafana's drop-down lists, as `VALUE~~DISPLAYED TEXT`.
+          device_choice: `${device}~~${label === device ? label : `${label} (${device})`}`,
+          metric_choice: `${metric}~~${unitText === '' ? title : `${title} (${unitText})`}`,
+          // The row of the device that most recently changed this metric's unit lists all devices that have changed it.
+          ...(namesakes?.[0]?.device === device && { changed: startOf(namesakes).changed }),
+        };
+        // Extra fields for the views in store/influxql/views/. Those convert a sensor's unit only if it has a `quantity`.
+        const forViews = output.isEmbedded && {
+          symbol,
+          ...(names.quantity === '-' ? { scale: 1, shift: 0 } : { scale, shift }),
+          ...(rescaled && { rescaled: JSON.stringify(rescaled) }),
+          ...(at === 0 && tariff && { tariff: JSON.stringify(tariff) }),
+        };
+        return hasStrings
+          ? {
+              tags: { site },
+              fields: { ...texts, row, live: Number(isLive), ...(isEvent && { event: 1 }), ...starts, ...forViews },
+            }
+          : {
+              tags: { ...texts, site, row: String(row) },
+              fields: { since, scale, shift, live: Number(isLive), ...starts },
+            };
+      },
+    );
   const end = { tags: { site }, fields: { version: since, ...(hasStrings && clausesOf(site, sensors, heldDays)) } };
   return [...rows, end].map((point, at) => ({
     tags: point.tags,

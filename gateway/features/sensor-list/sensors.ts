@@ -4,14 +4,14 @@ import { intendedScale } from '../../../core/history/index.ts';
 import { type DeviceLabel, fnv1a, metricOf } from '../../../core/protocol/index.ts';
 import { tagOf } from '../../admin/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
-import { isHeldState, own, quantityOf } from '../../devices/registry/quantity.ts';
+import { isEvent, isHeldState, own, quantityOf } from '../../devices/registry/quantity.ts';
 import { metricLabel, unitOf } from '../alerts/core/index.ts';
 
 /** The quantities that the Fleet dashboard shows, besides doors. */
 const SHOWN = /^(?:temperature|humidity|co2|moisture|power|battery)$/;
 const DOOR = /(?:^|[._])(?:contact|door|window|reed|open|opening|closed)(?:[._]?(?:\d+|state))?$/i;
 
-/** One numeric or boolean metric of one device. */
+/** One numeric or boolean metric, or one event, of one device. */
 export interface Sensor {
   device: string;
   metric: string;
@@ -36,6 +36,8 @@ export interface Sensor {
   /** The sensor's row in the table of current values: 0 for the device's main row, otherwise the id of a separate row. */
   row: number;
   isState: boolean;
+  /** An event whose values are texts has the name of its stored field, such as `action_text`, as its `metric`. */
+  isEvent?: true;
   /** False if it has only history, as after an import. */
   isLive: boolean;
   /**
@@ -54,10 +56,15 @@ export function sensorsOf(
   analog: string[] = [],
 ): Sensor[] {
   const live = Object.keys(entry?.metrics ?? {}).filter((metric) => typeof entry?.metrics[metric] !== 'string');
-  const sensors = [...new Set([...live, ...stored])].sort().map((metric) => {
-    const value = own(entry?.metrics, metric) ?? undefined;
-    const isState = isHeldState(metric, analog.includes(metric) ? Number.NaN : (value ?? 0), entry);
-    const found = isState || own(entry?.units, metric) === '' ? undefined : quantityOf(metric, entry);
+  // A null may have cleared a text.
+  const texts = Object.keys(entry?.metrics ?? {}).filter(
+    (metric) =>
+      isEvent(entry, metric) && typeof (entry?.metrics[metric] ?? '') === 'string' && !stored.includes(metric),
+  );
+  const sensors = [...new Set([...live, ...stored, ...texts])].sort().map((metric) => {
+    const [value, isOne] = [own(entry?.metrics, metric) ?? undefined, isEvent(entry, metric)];
+    const isState = !isOne && isHeldState(metric, analog.includes(metric) ? Number.NaN : (value ?? 0), entry);
+    const found = isState || isOne || own(entry?.units, metric) === '' ? undefined : quantityOf(metric, entry);
     // Unit conversions are linear, so converting two values gives the scale and shift. A battery in volts has no conversion.
     const [now, low = 50, high = 100] = [Number(value ?? 50), 50, 100].map((each) => found?.convert(each));
     const door = isState && DOOR.test(metric) ? (metric === 'contact' ? metric : 'door') : '-';
@@ -65,7 +72,7 @@ export function sensorsOf(
     const isVoltage = found?.name === 'battery' && !shown && !own(entry?.units, metric);
     return {
       device,
-      metric,
+      metric: texts.includes(metric) ? `${metric}_text` : metric,
       label: tagOf(set?.label ?? entry?.meta?.name) || device,
       location: tagOf(set?.location ?? entry?.meta?.area) || '-',
       title: tagOf(metricLabel(metric, entry)),
@@ -75,7 +82,8 @@ export function sensorsOf(
       scale: (high - low) / 50,
       shift: 2 * low - high,
       isState,
-      isLive: live.includes(metric),
+      ...(isOne && { isEvent: true as const }),
+      isLive: live.includes(metric) || texts.includes(metric),
     };
   });
   const byQuantity = Map.groupBy(sensors, ({ quantity }) => quantity);

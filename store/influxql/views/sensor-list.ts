@@ -11,6 +11,7 @@ import type { Stored } from './stored.ts';
 export interface Facts
   extends Record<'site' | 'device' | 'metric' | 'label' | 'location' | 'title' | 'quantity' | 'unit', string> {
   isState: boolean;
+  isEvent?: boolean;
   isLive: boolean;
   isListed?: boolean;
   /** A value in `unit` is `stored × scale + shift`. */
@@ -29,9 +30,8 @@ export interface SensorList {
 }
 
 const NS_PER_S = 1_000_000_000n;
-const COLUMNS = 'device metric label location title quantity held live start symbol scale shift rescaled tariff'.split(
-  ' ',
-);
+const COLUMNS =
+  'device metric label location title quantity held live start symbol scale shift rescaled tariff event'.split(' ');
 const PLAIN_QUANTITY = /^(?:temperature|humidity|co2|moisture|power)$/;
 const spansSchema = z.array(z.tuple([z.number(), z.number()])).catch([]);
 
@@ -64,7 +64,7 @@ export async function readList(stored: Stored, nowNs: bigint): Promise<SensorLis
   );
   const site = series.tags.get('site') ?? '';
   for (const [, device, metric, label, location, title, quantity, held, live, start, ...added] of rows) {
-    const [symbol, scale, shift, rescaled, tariff] = added;
+    const [symbol, scale, shift, rescaled, tariff, event] = added;
     const [plain, isState] = [plainFacts(site, String(device), String(metric)), Number(held) > 0];
     if (tariff) list.tariff = tryParseJson(String(tariff)) as Tariff | undefined;
     list.sensors.getOrInsert(plain.device, []).push({
@@ -76,6 +76,7 @@ export async function readList(stored: Stored, nowNs: bigint): Promise<SensorLis
       quantity: scale !== null || isState || quantity === metric ? String(quantity) : '-',
       unit: String(symbol ?? plain.unit),
       isState,
+      isEvent: event === 1,
       isListed: true,
       isLive: live === 1,
       scale: Number(scale ?? 1),

@@ -67,7 +67,7 @@ class SensorSeries implements Series {
     [this.#view, this.id, this.sensor] = [view, id, sensor];
     this.tags = new Map<Tag, string>(sensor.currency === undefined ? [] : [['currency', sensor.currency]])
       .set('device', sensor.device)
-      .set('kind', sensor.isState ? 'state' : 'number')
+      .set('kind', sensor.isEvent ? 'event' : sensor.isState ? 'state' : 'number')
       .set('label', sensor.label)
       .set('live', String(sensor.isLive))
       .set('location', sensor.location)

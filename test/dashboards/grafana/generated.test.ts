@@ -51,7 +51,11 @@ describe('the generated files of Grafana', () => {
     const uid: unknown = provisioned.datasources[0].uid;
     for (const dashboard of [...DASHBOARDS, ...INFLUXDB_DASHBOARDS]) {
       const values = { site: 'home', device: 'sim-001', metric: 'temperature', state: 'contact', policy: '1h' };
-      const queries = queriesOf(dashboard, { ...values, changed: '', since: '' }, { nowMs: 1_800_000_000_000 });
+      const queries = queriesOf(
+        dashboard,
+        { ...values, event: 'action_text', changed: '', since: '' },
+        { nowMs: 1_800_000_000_000 },
+      );
       expect(queries.length).toBeGreaterThan(0);
       for (const { statement } of queries) expect(statement).not.toMatch(/\$(?!\/)/);
       expect(dashboard.templating?.list?.[0]).toMatchObject({ name: 'datasource', current: { value: uid } });
@@ -66,6 +70,7 @@ describe('the generated files of Grafana', () => {
         device: 'd',
         metric: 'co2',
         state: 'contact',
+        event: 'action_text',
         policy: '',
         resolution: 'reading',
         changed: '',

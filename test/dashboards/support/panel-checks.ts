@@ -265,6 +265,8 @@ export const PANEL_CHECKS: Record<string, Record<string, (each: Case) => Promise
     Maximum: total(REDUCERS.max),
     Readings: total((values) => values.length),
     State: states,
+    // The seeded site has no events. test/server/events.long.test.ts has some.
+    Events: async ({ view, title }) => expect(await view.drawn(title)).toEqual([]),
     $metric: history,
     'Readings per minute': (each) => rates(each, picked(each)),
     async 'Latest readings'(each) {

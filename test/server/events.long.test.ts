@@ -1,0 +1,90 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
+import { ALERTS } from '../../core/operations/alerts.ts';
+import { defineDevice, connect as run } from '../../library/index.ts';
+import { eventually } from '../support/eventually.ts';
+import { TestSite } from '../support/in-process/index.ts';
+import { connect } from './served-node.ts';
+
+/* Events from each of their sources, on one real site. Each test has its own device and rule. */
+
+let site: TestSite;
+
+const cli = (line: string, ...more: string[]) => site.node.cli(line, ...more);
+const soon = (check: () => unknown) => eventually(() => site.clock.advance(500).then(check));
+const shown = (device: string) => site.node.json(`device show ${device}`);
+const history = async (rule: string) =>
+  (await callGateways(site.node.endpoints, ALERTS.history, { query: { rule } }))
+    .map(({ summary }) => summary)
+    .reverse();
+
+async function publish(topic: string, ...payloads: object[]): Promise<void> {
+  const client = await connect(site.node, site.node.endpoints, { keepalive: 0 });
+  for (const each of payloads) await client.publishAsync(topic, JSON.stringify(each), { qos: 1, retain: true });
+  await client.endAsync();
+}
+
+beforeAll(async () => {
+  site = await TestSite.start();
+});
+afterAll(() => site.destroy());
+
+it("notifies each of zigbee2mqtt's actions from the first, shows none as current, and finds them in the past", async () => {
+  await cli('alert add bell --device door --when', 'action == single');
+  await publish('zigbee2mqtt/door', { action: 'single', battery: 90 }, { action: '' }, { action: 'single' });
+  await soon(async () => expect(await history('bell')).toEqual(Array(2).fill('door: Action was single')));
+  await soon(async () => expect((await shown('door')).roles).toMatchObject({ action: 'event' }));
+  expect((await shown('door')).metrics).toEqual({ battery: 90 });
+  const dryRun = 'alert add tried --dry-run --device door --when action==single';
+  await soon(async () => expect(await site.node.json(dryRun)).toMatchObject({ firings: 2, messages: 2, sensors: 1 }));
+  expect(await cli(dryRun)).toContain('would have fired 2 times: 2 messages.');
+  expect(await cli('alert list')).not.toMatch(/^tried/m);
+  const marks = `SELECT count("value") FROM "lattice_value" WHERE "device" = 'door' AND "kind" = 'event' GROUP BY "title"`;
+  await eventually(async () => {
+    await site.clock.advance(20_000, { stepMs: 5_000 });
+    expect(JSON.stringify(await site.node.json('query', marks))).toMatch(/Action.*\b2\b/);
+  });
+  expect(await cli('query', 'SELECT mean("value"), last("value") FROM "lattice_value" GROUP BY "title"')).toContain(
+    '90',
+  );
+});
+
+it('takes the kind from `metric set`, and ignores a retry, also after a restart', async () => {
+  const topic = 'mesh/v1/home/hive/state';
+  await publish(topic, { event: 'quiet', weight: 40 });
+  await soon(() => shown('hive'));
+  await cli('metric set hive event --kind event');
+  await cli('alert add swarm --when', 'event == swarm');
+  const swarm = (seq: number) => ({ event: 'swarm', boot: 'a', seq });
+  await publish(topic, swarm(1), swarm(1), swarm(2));
+  await soon(async () => expect(await history('swarm')).toHaveLength(2));
+  await site.node.interrupt();
+  await site.node.up();
+  await publish(topic, swarm(2), swarm(3), { event: 'SWARM' });
+  await soon(async () => expect((await history('swarm')).at(-1)).toContain('SWARM'));
+  expect(await history('swarm')).toHaveLength(4);
+});
+
+it('sends what a definition emits', async () => {
+  let press = (): void => {};
+  const gate = defineDevice({
+    metrics: { level: {}, tamper: { kind: 'event' } },
+    start({ emit }) {
+      press = () => emit('tamper');
+      return { read: () => ({ level: 1 }) };
+    },
+  });
+  const dataDir = mkdtempSync(join(tmpdir(), 'lattice-events-'));
+  const device = await run(gate, { ...(await site.node.json('device add gate')), dataDir });
+  onTestFinished(() => device.close().finally(() => rmSync(dataDir, { recursive: true })));
+  await cli('alert add tamper --device gate --when', 'tamper == true');
+  press();
+  press();
+  await soon(async () => expect(await history('tamper')).toHaveLength(2));
+  const dryRun = 'alert add tried --dry-run --device gate --when tamper==true';
+  await soon(async () => expect((await site.node.json(dryRun)).firings).toBe(2));
+  expect(await cli('device show gate')).toMatch(/^tamper +– +event$/m);
+});
