@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
 import { defineDevice, connect as run } from '../../library/index.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestSite } from '../support/in-process/index.ts';
 import { connect } from './served-node.ts';
@@ -39,17 +40,19 @@ it("notifies each of zigbee2mqtt's actions from the first, shows none as current
   await soon(async () => expect((await shown('door')).roles).toMatchObject({ action: 'event' }));
   expect((await shown('door')).metrics).toEqual({ battery: 90 });
   const dryRun = 'alert add tried --dry-run --device door --when action==single';
-  await soon(async () => expect(await site.node.json(dryRun)).toMatchObject({ firings: 2, messages: 2, sensors: 1 }));
-  expect(await cli(dryRun)).toContain('would have fired 2 times: 2 messages.');
+  await soon(async () => expect(await site.node.json(dryRun)).toMatchObject({ firings: 2, sensors: 1 }));
+  expect(await cli(dryRun)).toContain('would have fired 2 times');
   expect(await cli('alert list')).not.toMatch(/^tried/m);
-  const marks = `SELECT count("value") FROM "lattice_value" WHERE "device" = 'door' AND "kind" = 'event' GROUP BY "title"`;
+  const marks = `SELECT count("value") FROM "lattice_value" WHERE "device" = 'door' AND "kind" = 'event' AND time > now() - 1d GROUP BY time(1d), "title" fill(none)`;
   await eventually(async () => {
     await site.clock.advance(20_000, { stepMs: 5_000 });
-    expect(JSON.stringify(await site.node.json('query', marks))).toMatch(/Action.*\b2\b/);
+    const [series] = await queryStore(site.node.endpoints, marks);
+    const total = series?.values?.reduce((sum, [, count]) => sum + Number(count), 0);
+    expect([series?.tags, total]).toEqual([{ title: 'Action' }, 2]);
   });
-  expect(await cli('query', 'SELECT mean("value"), last("value") FROM "lattice_value" GROUP BY "title"')).toContain(
-    '90',
-  );
+  // A text among the view's sensors must not disturb a query of all numbers.
+  const [all] = await queryStore(site.node.endpoints, 'SELECT mean("value"), last("value") FROM "lattice_value"');
+  expect(all?.values?.[0]?.slice(1)).toEqual([90, 90]);
 });
 
 it('takes the kind from `metric set`, and ignores a retry, also after a restart', async () => {

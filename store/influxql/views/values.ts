@@ -4,7 +4,7 @@ import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
 import { type Aggregation, type Computed, ExpiredError } from '../computed.ts';
 import { withReader } from '../reader.ts';
 import { rangeWithin } from '../select/index.ts';
-import { type FoldRange, type Grid, PARTS } from '../vector/index.ts';
+import { type FoldRange, type Grid, PARTS, windowAt } from '../vector/index.ts';
 import { type Sensor, type ViewContext, withLevels } from './catalogue.ts';
 import type { Facts } from './sensor-list.ts';
 import type { SeriesOf } from './series.ts';
@@ -105,6 +105,11 @@ export class Values implements Computed<Series> {
         const sensor = withLevels(this.#context, one.sensor);
         const { grid, isFinest } = request;
         const range = sinceStart(sensor, request.range);
+        if (sensor.isEvent && !sensor.levels.raw?.numeric(sensor.metric)) {
+          // Beside another function, the count of a text would spoil a mean.
+          if (names.every((name) => name === 'count')) summaries.add('count', await textCounts(sensor, range, grid));
+          continue;
+        }
         const tiers = await filled(sensor, await tiersOf(this.#context, sensor, range, request));
         const isPlain = sensor.scale === 1 && sensor.shift === 0 && tiers.every(({ level }) => level === 'raw');
         // Fast path: most lines of a chart are one sensor's readings, with no partial results to combine.
@@ -158,6 +163,20 @@ export class Values implements Computed<Series> {
       if (await hasRollups(sensor, { ...tier, range: rangeOf(span) }))
         this.#context.warnings.add(`${EXPIRED}; each whole ${bucket} of the range counts there at its start`);
     return rangeWithin(tier.range, rangeOf(bucketsWithin(range, ROLLUP_BUCKET_MS[tier.level])));
+  }
+}
+
+/** Counts an event's texts in each window. They have no rollups. */
+async function textCounts({ levels, metric }: Sensor, range: FoldRange, grid: Grid | undefined): Promise<Figure[]> {
+  const counts = new Map<number, number>();
+  for (let { fromNs } = range; ; ) {
+    const rows = (await levels.raw?.page([metric], { ...range, fromNs, descending: false, rowsMax: 5_000 })) ?? [];
+    if (rows.length === 0) return Array.from(counts, ([window, value]) => ({ window, value }));
+    for (const [timeNs] of rows) {
+      const window = grid ? windowAt(grid, timeNs) : 0;
+      counts.set(window, (counts.get(window) ?? 0) + 1);
+      fromNs = timeNs + 1n;
+    }
   }
 }
 
