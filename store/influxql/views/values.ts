@@ -169,7 +169,7 @@ export class Values implements Computed<Series> {
 /** Counts an event's texts in each window. They have no rollups. */
 async function textCounts({ levels, metric }: Sensor, range: FoldRange, grid: Grid | undefined): Promise<Figure[]> {
   const counts = new Map<number, number>();
-  for (let { fromNs } = range; ; ) {
+  for (let { fromNs } = range; ;) {
     const rows = (await levels.raw?.page([metric], { ...range, fromNs, descending: false, rowsMax: 5_000 })) ?? [];
     if (rows.length === 0) return Array.from(counts, ([window, value]) => ({ window, value }));
     for (const [timeNs] of rows) {
