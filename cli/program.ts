@@ -48,6 +48,7 @@ import { addProfileCommands } from './commands/profile/command.ts';
 import { addPubCommand } from './commands/pub/command.ts';
 import { addQueryCommand } from './commands/query/command.ts';
 import { addRolloutCommands } from './commands/rollout/command.ts';
+import { addSecretCommands } from './commands/secret/command.ts';
 import { addConfigCommands, addServeCommand } from './commands/serve/command.ts';
 import { addServiceCommands } from './commands/service/command.ts';
 import { addShadowCommands } from './commands/shadow/command.ts';
@@ -116,6 +117,7 @@ export function createProgram(entry: string): Command {
   addFleetCommands(program);
   addArtifactCommands(program);
   addRolloutCommands(program);
+  addSecretCommands(program);
 
   program.commandsGroup('Data:');
   addDataCommands(program);

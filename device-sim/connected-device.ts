@@ -9,6 +9,7 @@ import {
   type DeviceLinkOptions,
   type DeviceLogin,
   type Link,
+  SecretsClient,
   SHADOW_HEARD,
 } from '../core/device/link/index.ts';
 import type { DeviceTls } from '../core/device/tls/index.ts';
@@ -53,6 +54,7 @@ export interface ConnectedDevice {
   stream: ReadingStream;
   /** Undefined unless the scenario simulates updates. */
   updates: SimUpdates | undefined;
+  secrets: SecretsClient | undefined;
 }
 
 const READINGS_OF_FLEET_MAX = 200_000;
@@ -72,6 +74,7 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
       clocks.linkUp(plan.id);
       shadow?.linkUp();
       updates?.linkUp();
+      secrets?.ask();
     },
     down: (error) => {
       device.linkDown();
@@ -89,7 +92,8 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
         void calls.take(payload);
         return;
       }
-      if (shadow?.heard(kind, payload) !== true) clocks.heard(plan.id, payload);
+      if (kind === '$secrets') secrets?.heard(payload);
+      else if (shadow?.heard(kind, payload) !== true) clocks.heard(plan.id, payload);
     },
     heardForeign: (topic, payload) => {
       device.advance();
@@ -140,7 +144,20 @@ export function connectedDevice(plan: DevicePlan, index: number, shared: Shared)
     });
   const model = plan.model && { ...plan.model, meta: options.meta };
   const shadow = scenario.shadows || isManaged(plan) ? followShadow(device, link, onFault, updates, model) : undefined;
-  return { plan, link, device, stream, updates };
+  const secrets = plan.model?.hasSecrets
+    ? new SecretsClient({
+        device: plan.id,
+        login,
+        link,
+        clock,
+        onAnswer(all) {
+          device.advance();
+          return plan.model?.running.applySecrets(all);
+        },
+        onFault: (error) => onFault(new LatticeError('INTERNAL', messageOf(error), { cause: error })),
+      })
+    : undefined;
+  return { plan, link, device, stream, updates, secrets };
 }
 
 /** A model in Lattice's own format has settings and methods, whatever the scenario says, unless it sleeps. */
@@ -170,7 +187,12 @@ function linkOptions(
     ownBroker: index % brokers.length,
     login: shared.login,
     foreign: plan.firmware?.topics,
-    hears: [...clocks.hears(plan.id), ...(shadows ? SHADOW_HEARD : []), ...(commands ? (['cmd'] as const) : [])],
+    hears: [
+      ...clocks.hears(plan.id),
+      ...(shadows ? SHADOW_HEARD : []),
+      ...(commands ? (['cmd'] as const) : []),
+      ...(plan.model?.hasSecrets ? (['$secrets'] as const) : []),
+    ],
     openStream: network && ((broker) => network.open(broker)),
   };
 }

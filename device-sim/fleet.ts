@@ -1,10 +1,10 @@
 import type { LatticeError } from '../core/base/errors/index.ts';
 import { type Random, seededRandom, systemRandom } from '../core/base/random/index.ts';
 import { type Clock, delay, systemClock, waitAtMost } from '../core/base/time/index.ts';
-import { ConnectGate, type DeviceLinkEvents, type Link } from '../core/device/link/index.ts';
+import { ConnectGate, type DeviceLinkEvents, fetchSecrets, type Link } from '../core/device/link/index.ts';
 import { FleetClocks } from './clock/index.ts';
 import { type ConnectedDevice, connectedDevice, type Shared } from './connected-device.ts';
-import { subscriberCredentials } from './credentials.ts';
+import { deviceLogin, subscriberCredentials } from './credentials.ts';
 import { type HistoryBatch, historyOf, historySize } from './history.ts';
 import type { ModelHost } from './model/index.ts';
 import { Network } from './network/index.ts';
@@ -82,9 +82,19 @@ export async function createFleet(scenario: Scenario, deps: FleetDeps = {}): Pro
   const check = (): void => {
     if (failure !== undefined) throw failure;
   };
+  const { site, brokers, connectConcurrencyMax } = scenario;
+  const link = {
+    site,
+    brokers,
+    clock,
+    random,
+    tls: { ca: deps.ca, cert: deps.cert, key: deps.key },
+    gate: new ConnectGate(connectConcurrencyMax),
+  };
   const plans = await planDevices(scenario, seededRandom(seed), {
     startWallMs,
     onImitation: deps.onImitation,
+    secretsOf: (device) => fetchSecrets({ ...link, device, login: deviceLogin(scenario, device, false) }),
     isOwn: (at) => at % of === index,
     // Every process reads the same files; one of them prints the warnings.
     onWarning: index === 0 ? undefined : () => {},
@@ -251,7 +261,7 @@ class RunningFleet implements Fleet {
   async #stop(): Promise<void> {
     await this.end(END_TIMEOUT_MS);
     this.#clocks.stop();
-    await Promise.all(this.connected.map(({ updates }) => updates?.stop()));
+    await Promise.all(this.connected.flatMap(({ updates, secrets }) => [updates?.stop(), secrets?.stop()]));
     await Promise.all([this.#leave(), this.#subscriber?.stop()]);
     const stopped = Promise.all(this.connected.map(({ plan }) => plan.model?.running.stop()));
     await waitAtMost(this.#deps.clock, LEAVE_TIMEOUT_MS, stopped);

@@ -76,7 +76,7 @@ export async function planDevices(scenario: Scenario, random: Random, options: P
     const fleetRandom = random.fork(seedPrefix);
     const plan =
       fleet.kind === 'model'
-        ? await modelPlanner(fleet, host)
+        ? await modelPlanner(fleet, host, (index) => isOwn(planned + index))
         : inDialect(fleet, await plannerOf(host.hourAt, fleet, fleetRandom, motes, onWarning));
     for (const [index, id] of deviceIds(fleet).entries()) {
       const startMs = planned * rampStepMs;
@@ -133,7 +133,11 @@ function inDialect(fleet: FleetShape, planner: (place: Place) => BuiltIn): (plac
 }
 
 /** Throws SCENARIO_INVALID, or what loading the module throws. */
-async function modelPlanner(fleet: ModelFleet, host: ModelHost): Promise<(place: Place) => Promise<Own>> {
+async function modelPlanner(
+  fleet: ModelFleet,
+  host: ModelHost,
+  isOwn: (index: number) => boolean,
+): Promise<(place: Place) => Promise<Own>> {
   const { declaredBy, loadDefinition, modelOf, startModel } = await import('./model/index.ts');
   const { file } = fleet;
   const definition = await loadDefinition(file);
@@ -154,8 +158,12 @@ async function modelPlanner(fleet: ModelFleet, host: ModelHost): Promise<(place:
     software: VERSION,
     ...(await declaredBy(fleet)),
   };
-  return async ({ id, startMs, device }) => {
-    const model = await startModel(shared, id, device.fork('model'), host);
+  const asking = definition.secrets
+    ? deviceIds(fleet).map((id, index) => (isOwn(index) ? host.secretsOf?.(id) : undefined))
+    : [];
+  const secrets = await Promise.all(asking);
+  return async ({ id, index, startMs, device }) => {
+    const model = await startModel(shared, id, device.fork('model'), host, secrets[index]);
     return {
       // The device also reports when it starts.
       firstDueMs: startMs + (fleet.phaseJitter ? 1 - device.fork('phase').next() : 1) * intervalMs,

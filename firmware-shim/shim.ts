@@ -101,7 +101,11 @@ export async function startShim(
         logger.warn({ code: error.code, err: error.message + hint }, 'no connection');
         deps.onStatus?.(`${error.code}: ${error.message}${hint}`);
       },
-      heard: (kind, payload) => (kind === 'cmd' ? calls.take(payload) : shadow.heard(kind, payload)),
+      heard(kind, payload) {
+        if (kind === 'cmd') void calls.take(payload);
+        else if (kind === '$secrets') app?.heardSecrets(payload);
+        else shadow.heard(kind, payload);
+      },
     },
   });
   const { recorder, timestamps, account, link } = uplink;

@@ -17,7 +17,7 @@ import {
   schemasLike,
   settingSchemasOf,
 } from '../core/device/definition/index.ts';
-import { ShadowClient } from '../core/device/link/index.ts';
+import { fetchSecrets, SecretsClient, ShadowClient, savedSecrets } from '../core/device/link/index.ts';
 import { openUplink, SettingsFile, type Uplink, type UplinkLog } from '../core/device/uplink/index.ts';
 import type { DeviceMeta } from '../core/protocol/index.ts';
 import { VERSION } from '../core/version.ts';
@@ -90,6 +90,7 @@ async function open(
     events: {
       up(broker) {
         shadow.linkUp();
+        secrets?.ask();
         state.online(broker);
       },
       down: (error) => state.offline(error),
@@ -101,6 +102,7 @@ async function open(
       heard(kind, payload) {
         if (closing !== undefined) return;
         if (kind === 'cmd') void calls.take(payload);
+        else if (kind === '$secrets') secrets?.heard(payload);
         else shadow.heard(kind, payload);
       },
     },
@@ -118,11 +120,18 @@ async function open(
     onDamaged: (reason) => warn(invalid(`The saved settings are ignored: ${reason}`)),
   });
   const identify = (): Record<string, unknown> => ({ ...meta, host: hostname() });
+  const forSecrets = { device: name, login: uplink.account, clock, path: join(dataDir, 'program-secrets.json') };
+  const onAnswer = (all: Record<string, string>): unknown => running?.device.applySecrets(all);
+  const secrets =
+    definition?.secrets && new SecretsClient({ ...forSecrets, link: uplink.link, onAnswer, onFault: warn });
+  const link = { site, brokers: config.brokers, nodes: uplink.nodes, tls, random: systemRandom() };
+  const first = secrets && ((await fetchSecrets({ ...forSecrets, ...link })) ?? (await savedSecrets(forSecrets.path)));
   const running: DefinitionRun | undefined =
     definition &&
     (await runDefinition(definition, options, {
       name,
       settings: () => settings.current as DefinedSettings,
+      secrets: first,
       nowMs: () => uplink.timestamps.nowMs(),
       record: async (values) => void (await uplink.recorder.record(values)),
       identify,
@@ -159,7 +168,7 @@ async function open(
   let closing: Promise<Counts> | undefined;
   const counts = (): Counts => ({ ...uplink.counts(), buffered: uplink.buffered });
   const stop = async (timeoutMs: number): Promise<Counts> => {
-    await waitAtMost(clock, METHODS_TIMEOUT_MS, Promise.all([shadow.stop(), calls.stop()]));
+    await waitAtMost(clock, METHODS_TIMEOUT_MS, Promise.all([shadow.stop(), calls.stop(), secrets?.stop()]));
     await running?.stop();
     await lastWrite;
     await uplink.stop(timeoutMs).finally(() => records.close());

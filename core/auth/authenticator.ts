@@ -6,7 +6,7 @@ import { ADMIN_USERNAME } from './account-record.ts';
 import { type Account, type Identity, isProcessName } from './accounts.ts';
 import { BoundedSemaphore } from './bounded-semaphore.ts';
 import { type KeySource, verifiedMachine } from './credentials.ts';
-import { issueOf } from './issued-passwords.ts';
+import { issuedPassword, issueOf } from './issued-passwords.ts';
 import { LoginThrottle, networkOf } from './login-throttle.ts';
 import { parseMosquittoHash } from './mosquitto-hash.ts';
 import { derivedPassword, equalSecrets, unmatchableHash, verifyPassword } from './passwords.ts';
@@ -95,6 +95,18 @@ export class Authenticator {
     if (!this.directory.isComplete) return false;
     if (socket !== undefined) this.openLogins.add(socket, username, isValid);
     return true;
+  }
+
+  /** The passwords with this issue number that the device can log in with now. Empty while the accounts are incomplete. */
+  devicePasswords(device: string, issue: number | undefined): string[] {
+    const { siteKey, previousSiteKeys = [] } = this.#keys;
+    if (siteKey === undefined || !this.directory.isComplete || this.directory.isRevoked(device, issue)) return [];
+    const previous = previousSiteKeys.filter(
+      (key) => isInGrace(key, this.#clock.wallMs()) && couldIssue(key, device, issue),
+    );
+    return [siteKey, ...previous.map((key) => key.siteKey)].map((key) =>
+      issue === undefined ? derivedPassword(key, 'device', device) : issuedPassword(key, device, issue),
+    );
   }
 
   async login(login: Login): Promise<LoginResult> {

@@ -72,7 +72,7 @@ export {
   validPrefixes,
 } from './prefixes.ts';
 export { loginPassword, withVersion } from './process-login.ts';
-export { isReleasePassword, releasePassword } from './release-passwords.ts';
+export { isReleasePassword, releaseIssueOf, releasePassword } from './release-passwords.ts';
 export { mergeRecords, tookEffect } from './revocations.ts';
 export {
   admitsScope,

@@ -5,7 +5,7 @@ const CIPHER = 'aes-256-gcm';
 const TAG_AT = 12;
 const BODY_AT = 28;
 
-export const SECRET_PURPOSES = ['alert-destinations', 'backups', 'sso', 'uplink'] as const;
+export const SECRET_PURPOSES = ['alert-destinations', 'backups', 'programs', 'sso', 'uplink'] as const;
 type Purpose = (typeof SECRET_PURPOSES)[number];
 
 /** Encrypts a JSON value for the KV store, whose contents even users with the reader role can see. Each `purpose` has its own key. */

@@ -30,6 +30,7 @@ import { PROFILES } from './profiles.ts';
 import { READINGS_BACK } from './readings-back.ts';
 import { RECOVERY } from './recovery.ts';
 import { REPORTS } from './reports.ts';
+import { SECRETS } from './secrets.ts';
 import { SETTINGS } from './settings.ts';
 import { SITE } from './site.ts';
 import { SITE_FILE } from './site-file.ts';
@@ -75,6 +76,7 @@ export const AREAS = {
   ARTIFACTS,
   ROLLOUTS,
   DEPLOYMENTS,
+  SECRETS,
   BACKUPS,
   RECOVERY,
   NODES,

@@ -121,12 +121,18 @@ export const plainName = (artifact: string): string => (isApp(artifact) ? artifa
 export const programSchema = z
   .strictObject({
     name,
-    root: artifacts.hashSchema.describe('The `root` of the uploaded release.'),
+    digest: z.string().max(64).describe('The `label` of the uploaded release, such as `sha256:9f86…`.'),
     file: z.string().max(500).optional().describe('Its module, relative to the site file.'),
     include: z.array(z.string().max(500)).max(100).optional(),
   })
   .meta({ id: 'Program' });
 export type Program = z.output<typeof programSchema>;
+
+/** How a site file names it. The command line packs it, and sends the form above. */
+export const programFileSchema = z.union([
+  z.string().min(1).describe('The module, relative to this file.'),
+  z.strictObject({ file: z.string().min(1), include: z.array(z.string()).optional() }),
+]);
 
 export const wavesSchema = z.array(wave).max(20);
 export const ROLLOUT_DEFAULTS = {

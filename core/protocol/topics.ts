@@ -46,6 +46,9 @@ export const TOPIC_KINDS = [
   'now',
   /** CRDT state from another site, whose name takes the device's level: encrypted, QoS 0. See gateway/devices/live-state. */
   'sync',
+  /** A device's request for its program's secrets, and the encrypted response. QoS 0. See core/device/link/secrets.ts. */
+  '$secrets/get',
+  '$secrets',
   ...SHADOW_KINDS,
 ] as const;
 

@@ -14,6 +14,7 @@ import {
   type Settings,
   settingSchemasOf,
 } from '../../core/device/definition/index.ts';
+import type { Secrets } from '../../core/device/link/index.ts';
 import { SettingsFile } from '../../core/device/uplink/index.ts';
 import type { DeviceMeta, Values } from '../../core/protocol/index.ts';
 import { Agenda } from '../agenda.ts';
@@ -39,6 +40,7 @@ export interface ModelDevice {
   read(): Values | Promise<Values>;
   agenda: Agenda;
   settings: SettingsFile<Settings>;
+  hasSecrets: boolean;
   /** Undefined for Lattice's own format. */
   firmware: Firmware | undefined;
 }
@@ -49,6 +51,8 @@ export interface ModelHost {
   hourAt: (elapsedMs: number) => number;
   /** Receives the exceptions of timers and message handlers. */
   onFailure: (error: LatticeError) => void;
+  /** Asks the site for a device's secrets. Default: it has none. */
+  secretsOf?: ((device: string) => Promise<Secrets | undefined>) | undefined;
   /** Receives the first reading of each fleet that imitates its own firmware. */
   onImitation?: ((first: ImitatedMessage) => void) | undefined;
 }
@@ -92,6 +96,7 @@ export async function startModel(
   name: string,
   random: Random,
   { startWallMs, hourAt, onFailure, onImitation }: ModelHost,
+  secrets?: Secrets,
 ): Promise<ModelDevice> {
   const { definition, file, defaults, schemas, dialect } = model;
   const agenda = new Agenda(startWallMs);
@@ -104,6 +109,7 @@ export async function startModel(
     hourAt: (wallMs) => hourAt(wallMs - startWallMs),
     random,
     settings: defaults,
+    secrets,
     report,
     onFailure,
   });
@@ -127,5 +133,5 @@ export async function startModel(
   const firmware =
     dialect?.firmware(name, boardOf(running, { clock: agenda, report, onFailure })) ??
     (imitation && imitatedFirmware(imitation, running, onEncoded));
-  return { running, read, agenda, settings, firmware };
+  return { running, read, agenda, settings, firmware, hasSecrets: definition.secrets !== undefined };
 }

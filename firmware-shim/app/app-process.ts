@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { type Clock, delay, repeat, type Timer, waitAtMost } from '../../core/base/time/index.ts';
 import { placeOf } from '../../core/device/definition/index.ts';
+import type { Secrets } from '../../core/device/link/index.ts';
 import type { ShadowState, Values } from '../../core/protocol/index.ts';
 import { LineSplitter, TOO_LONG } from '../socket/line-splitter.ts';
 import type { Entry } from './entry.ts';
@@ -28,6 +29,8 @@ const POLL_MS = 250;
 const TRACE_TIMEOUT_MS = 2_000;
 const LINE_BYTES_MAX = 4_096;
 const HOW_LENGTH_MAX = 400;
+/** Masking shorter text would garble the log, and so give the text away. */
+const MASKED_LENGTH_MIN = 4;
 
 /**
  * Starts the child with a guard in its process group. The guard sees the shim's death as the end of its input, and kills the group even
@@ -44,6 +47,7 @@ export interface AppProcessOptions extends Entry {
   home?: string;
   device: string;
   settings: ShadowState;
+  secrets?: Secrets | undefined;
   clock: Clock;
   nowMs: () => number | undefined;
   onReading: (values: Values) => unknown;
@@ -75,7 +79,7 @@ export class AppProcess {
   #trace: { stack: string } | undefined;
 
   constructor(options: AppProcessOptions) {
-    const { file, home, device, settings, clock } = options;
+    const { file, home, device, settings, secrets, clock } = options;
     this.#options = options;
     this.#limits = { ...APP_LIMITS, ...options.limits };
     // A checkout and the npm package have the host as a file, and the bundle contains it.
@@ -109,7 +113,7 @@ export class AppProcess {
     this.#follow(child.stderr, true);
     this.#timer = repeat(clock, POLL_MS, () => this.#poll());
     this.#ping();
-    const starting = this.ask('start', { file, name: device, settings }).finally(() => {
+    const starting = this.ask('start', { file, name: device, settings, secrets }).finally(() => {
       this.#isStarted = true;
     });
     this.started = Promise.race([starting, this.failed.then(() => undefined)]).catch(() => undefined);
@@ -167,7 +171,7 @@ export class AppProcess {
     if (message.type === 'response') {
       const { id, result, error } = message;
       if (error === undefined) this.#pending.get(id)?.resolve(result);
-      else this.#pending.get(id)?.reject(new LatticeError(error.code, this.#relative(error.message)));
+      else this.#pending.get(id)?.reject(new LatticeError(error.code, this.#relative(this.#masked(error.message))));
     } else if (message.type === 'reading') {
       await onReading(message.values);
       if (++this.#counts.readings > this.#limits.perSecond) {
@@ -188,7 +192,7 @@ export class AppProcess {
         if (line === TOO_LONG) onSkipped(`The program printed a line of more than ${LINE_BYTES_MAX} bytes.`);
         else if (++this.#counts.lines > perSecond)
           onSkipped(`The program prints more than ${perSecond} lines a second.`);
-        else if (line !== '') onLine(line, isError);
+        else if (line !== '') onLine(this.#masked(line), isError);
       }
     };
     stream?.on('end', () => pass(splitter.end()));
@@ -248,8 +252,18 @@ export class AppProcess {
     return text.replaceAll(`${this.#options.root}/`, '');
   }
 
+  /** Errors often quote a URL or a header, and they reach the log and the `app_status` metric, which every reader sees. */
+  #masked(text: string): string {
+    const forms = Object.values(this.#options.secrets ?? {}).flatMap((it) => [
+      ...it.split(/\r?\n/),
+      encodeURIComponent(it.toWellFormed()),
+    ]);
+    const longestFirst = forms.filter(({ length }) => length >= MASKED_LENGTH_MIN).sort((a, b) => b.length - a.length);
+    return longestFirst.reduce((masked, form) => masked.replaceAll(form, '***'), text);
+  }
+
   #shortened(how: string): string {
-    return this.#relative(how).slice(0, HOW_LENGTH_MAX).replace(/\.$/, '');
+    return this.#relative(this.#masked(how)).slice(0, HOW_LENGTH_MAX).replace(/\.$/, '');
   }
 }
 

@@ -11,7 +11,7 @@ export interface AppDeps extends InputDeps {
   file: string | undefined;
   updates: ShimUpdatesDeps;
   meta: DeviceMeta;
-  uplink: Pick<Uplink, 'link' | 'timestamps'>;
+  uplink: Pick<Uplink, 'link' | 'timestamps' | 'account'>;
   calls: Pick<ShimCalls, 'outputs' | 'offer'>;
   shadow: Pick<ShadowClient, 'report' | 'linkUp'>;
   /** The shadow's `intervalMs`, which the shim and the program share. */

@@ -1,7 +1,7 @@
 /* The entry point of the child process that runs the user's program. It reports failures, and leaves the consequences to the shim. */
 import { registerHooks } from 'node:module';
 import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
-import { systemClock as clock } from '../../core/base/time/index.ts';
+import { systemClock as clock, delay } from '../../core/base/time/index.ts';
 import { loadDefinition } from '../../core/device/apps/index.ts';
 import {
   type DefinitionRun,
@@ -14,6 +14,7 @@ import {
   type Settings,
   settingSchemasOf,
 } from '../../core/device/definition/index.ts';
+import { SECRETS_WAIT_MS } from '../../core/device/link/index.ts';
 import { SettingsFile } from '../../core/device/uplink/index.ts';
 import type { ShadowState } from '../../core/protocol/index.ts';
 import type { ChildMessage, Request, Requests } from './messages.ts';
@@ -48,9 +49,11 @@ function howOf(error: unknown): string {
 const fail = (error: unknown): unknown => send({ type: 'failed', how: howOf(error) });
 
 const requests: Requests = {
-  async start({ file, name, settings: saved }) {
+  async start({ file, name, settings: saved, secrets }) {
     device = name;
     const definition = await loadDefinition(file, LIBRARY_URL);
+    // The site has not answered yet. If it sends any secrets meanwhile, the shim starts a new process with them.
+    if (definition.secrets && secrets === undefined) await delay(clock, SECRETS_WAIT_MS);
     const defaults = defaultsOf(definition);
     if (Object.keys(defaults).length > SETTINGS_MAX.count || JSON.stringify(defaults).length > SETTINGS_MAX.bytes)
       throw new Error(`It has more than ${SETTINGS_MAX.count} settings or ${SETTINGS_MAX.bytes} bytes of them`);
@@ -66,6 +69,7 @@ const requests: Requests = {
       {
         name,
         settings: () => settings.current,
+        secrets,
         nowMs: () => clock.wallMs() + offsetMs,
         record: (values) =>
           new Promise((resolve) => {
@@ -81,7 +85,14 @@ const requests: Requests = {
     );
     const { switches, description, ownMethods: methods } = running.device;
     const fields = [...new Set([...Object.keys(definition.metrics), ...switches])];
-    return { fields, metrics: description.metrics ?? {}, switches, methods, settings: settings.current as ShadowState };
+    return {
+      fields,
+      metrics: description.metrics ?? {},
+      switches,
+      methods,
+      secrets: definition.secrets,
+      settings: settings.current as ShadowState,
+    };
   },
   run: () => running?.start(),
   ping(givenMs) {

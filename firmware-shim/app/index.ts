@@ -9,6 +9,7 @@ import type { Supervisor } from './supervisor.ts';
 export interface AppPart extends ShimPart {
   /** Takes a reading, if the program can. Never rejects. */
   read(): Promise<void>;
+  heardSecrets(payload: Uint8Array): void;
 }
 
 /** The user's program. Its code is loaded only once the device has one. */
@@ -31,7 +32,11 @@ export async function openApp(config: ShimConfig, deps: AppDeps): Promise<AppPar
     },
     reported: () => part?.reported() ?? {},
     saved: () => part?.program.saved ?? {},
-    linkUp: () => part?.updater?.linkUp(),
+    linkUp() {
+      part?.updater?.linkUp();
+      part?.secrets.ask();
+    },
+    heardSecrets: (payload) => part?.secrets.heard(payload),
     linkDown: () => part?.updater?.linkDown(),
     start: () => part?.start(),
     read: async () => part?.program.read(),

@@ -1,7 +1,7 @@
 /* The messages between the shim and the child process that runs the user's program. Both are the same release, so they may change freely. */
 
 import type { ErrorCode } from '../../core/base/errors/index.ts';
-import type { Refusal } from '../../core/device/link/index.ts';
+import type { Refusal, Secrets } from '../../core/device/link/index.ts';
 import type { DeviceMeta, ShadowState, Values } from '../../core/protocol/index.ts';
 
 /** What a started program offers, under its own names. */
@@ -11,6 +11,8 @@ export interface Description {
   metrics: NonNullable<DeviceMeta['metrics']>;
   switches: string[];
   methods: string[];
+  /** The names of its secrets. */
+  secrets?: readonly string[] | undefined;
   /** The present values. */
   settings: ShadowState;
 }
@@ -18,7 +20,12 @@ export interface Description {
 /** The requests that the child serves. */
 export interface Requests {
   /** Loads the program, runs its `start`, and turns its switches off. */
-  start(given: { file: string; name: string; settings: ShadowState }): Promise<Description>;
+  start(given: {
+    file: string;
+    name: string;
+    settings: ShadowState;
+    secrets: Secrets | undefined;
+  }): Promise<Description>;
   /** Starts the readings. */
   run(): void;
   /** The heartbeat, which carries the offset of mesh time from the machine's clock. */

@@ -5,7 +5,7 @@ import { LatticeError } from '../../core/base/errors/index.ts';
 import { makePrivateDirectory } from '../../core/base/files/index.ts';
 import { waitAtMost } from '../../core/base/time/index.ts';
 import { method, type Timing } from '../../core/device/calls/index.ts';
-import type { Refusal } from '../../core/device/link/index.ts';
+import type { Refusal, Secrets } from '../../core/device/link/index.ts';
 import { inputNames } from '../../core/device/setup/inputs-config.ts';
 import { APP_TRACK, FIRMWARE_TRACK } from '../../core/device/updates/index.ts';
 import type { ShadowState, Values } from '../../core/protocol/index.ts';
@@ -42,6 +42,10 @@ export class Program {
   #methodsInFlight = 0;
   /** The status, apart from `warning`. */
   #problem: string | undefined;
+  /** Undefined until the site has answered for the first time. */
+  #secrets: Secrets | undefined;
+  /** The secrets that the running program has declared. */
+  #secretNames: readonly string[] = [];
 
   constructor(config: ShimConfig, deps: AppDeps, state: AppState) {
     this.#config = config;
@@ -79,6 +83,14 @@ export class Program {
     return names === '' ? undefined : `Switches may still be on: ${names}. Turn them off, then call confirmOff.`;
   }
 
+  /** Returns whether the program must start again to get them. One that is still starting may have declared any. */
+  takeSecrets(secrets: Secrets | undefined): boolean {
+    const before = this.#secrets;
+    this.#secrets = secrets;
+    const names = this.#child ? this.#secretNames : Object.keys({ ...before, ...secrets });
+    return names.some((name) => before?.[name] !== secrets?.[name]);
+  }
+
   /** Runs the program until it fails or the signal aborts, and leaves its switches off. Resolves with the failure, as AppProcess does. */
   run(entry: Entry, signal: AbortSignal): Promise<string | undefined> {
     const ended = Promise.withResolvers<void>();
@@ -97,6 +109,7 @@ export class Program {
       clock,
       device: this.#config.device,
       settings: this.#withInterval(this.#state.saved),
+      secrets: this.#secrets,
       nowMs: () => uplink.timestamps.nowMs(),
       onReading: (values) => this.#record(values),
       onLine: (line, isError) => log[isError ? 'warn' : 'info']({ source: 'app' }, line),
@@ -108,6 +121,7 @@ export class Program {
     if (clash) child.fail(`has ${clash}, which the shim uses; choose another name`);
     else if (description) {
       await this.#adopt(description);
+      this.#secretNames = description.secrets ?? [];
       this.#child = child;
       child.ask('run').catch(() => {});
       shadow.report();

@@ -5,13 +5,14 @@
  *   app/program/    the running archive, unpacked
  *   app/home/       its working folder, which updates keep
  *   app/state.json  see state-file.ts
+ *   app/secrets.json  the secrets that the site last sent
  */
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { codeOf, messageOf } from '../../core/base/errors/index.ts';
 import { makePrivateDirectory } from '../../core/base/files/index.ts';
 import { delay } from '../../core/base/time/index.ts';
-import type { Refusal } from '../../core/device/link/index.ts';
+import { type Refusal, SecretsClient, savedSecrets } from '../../core/device/link/index.ts';
 import {
   APP_PREFIX,
   APP_TRACK,
@@ -34,12 +35,15 @@ import { type AppState, openAppState } from './state-file.ts';
 /** The wait after a failure. */
 const RETRY_MS = { trial: 1_000, confirmed: 10_000 };
 
+const secretsFile = ({ dataDir }: ShimConfig): string => join(dataDir, 'app', 'secrets.json');
+
 /**
  * Does for the user's program what the launcher does for the shim: runs the selected release, and rolls back one that keeps failing.
  * A program that has once run for STABLE_MS is only restarted, since the likely cause is then its hardware, which a rollback does not fix.
  */
 export class Supervisor {
   readonly program: Program;
+  readonly secrets: SecretsClient;
   /** Replaced at each restart that it asks for, as the shim's is. */
   updater: Updater | undefined;
   readonly #config: ShimConfig;
@@ -58,12 +62,14 @@ export class Supervisor {
       deps.log.warn({ code: codeOf(error), reason: messageOf(error) }, 'program management failed');
     if (deps.file !== undefined) localEntry(deps.file);
     await makePrivateDirectory(join(config.dataDir, 'app')).catch(onFault);
-    return new Supervisor(
+    const supervisor = new Supervisor(
       config,
       deps,
       await openAppState(join(config.dataDir, 'app', 'state.json'), onFault),
       onFault,
     );
+    supervisor.program.takeSecrets(await savedSecrets(secretsFile(config)));
+    return supervisor;
   }
 
   private constructor(config: ShimConfig, deps: AppDeps, state: AppState, onFault: (error: unknown) => void) {
@@ -76,15 +82,30 @@ export class Supervisor {
       onDamaged: (reason) => deps.log.error({ reason }, 'could not determine which program to run'),
     });
     this.program = new Program(config, deps, state);
+    this.secrets = new SecretsClient({
+      device: config.device,
+      login: deps.uplink.account,
+      link: deps.uplink.link,
+      clock: deps.clock,
+      path: secretsFile(config),
+      onAnswer: (secrets) => {
+        if (!this.program.takeSecrets(secrets)) return;
+        deps.log.info("the program's secrets have changed");
+        this.#run?.abort();
+      },
+      onFault,
+    });
   }
 
   start(): void {
+    this.secrets.ask();
     this.#running = this.#keepRunning();
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#run?.abort();
+    await this.secrets.stop();
     await this.#running;
   }
 
@@ -124,10 +145,12 @@ export class Supervisor {
     const { file, clock } = this.#deps;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      this.#run = new AbortController();
+      const run = new AbortController();
+      this.#run = run;
       try {
-        if (file === undefined) await this.#runRelease(this.#run);
-        else if (await this.program.run(localEntry(file), signal)) await delay(clock, RETRY_MS.confirmed, signal);
+        if (file === undefined) await this.#runRelease(run);
+        else if (await this.program.run(localEntry(file), run.signal))
+          await delay(clock, RETRY_MS.confirmed, run.signal);
       } catch (error) {
         this.#onFault(error);
         this.#firstOpened.resolve();

@@ -21,6 +21,7 @@ export async function tryApp(file: string, { once }: { once?: boolean | undefine
     ...localEntry(file),
     device: hostname(),
     settings: {},
+    secrets: {},
     clock,
     nowMs: () => undefined,
     onReading(values) {

@@ -33,6 +33,8 @@ export interface Section<T = unknown> {
   follows?: readonly string[];
   /** One record as users declare it: strict, and without state, generated ids, times or authors. */
   schema: z.ZodType<T>;
+  /** The form in the file, if the command line completes a record before it sends it. */
+  written?: { schema: z.ZodType; of(record: T): object };
   /** Without it, the section is a single record instead of a list. */
   idOf?(record: T): string;
   /** The stored records in the declared form, with their secrets in full. */

@@ -15,6 +15,7 @@ import { INSTALL_TOKENS } from './pi/tokens.ts';
 import { PRICE_LIST } from './prices/prices.ts';
 import { PROFILE_RECORDS } from './profiles/collection.ts';
 import { MAIL_LIST } from './reports/mails.ts';
+import { SECRET_RECORDS } from './secrets/collection.ts';
 import { SIGN_ON } from './sso/collection.ts';
 import { DEPLOYMENT_RECORDS } from './updates/collection.ts';
 import { SESSIONS } from './users/console-sessions.ts';
@@ -48,4 +49,5 @@ export const COLLECTIONS: readonly Declaration[] = [
   RECOVERY_CODES,
   MEMBERS,
   DEPLOYMENT_RECORDS,
+  SECRET_RECORDS,
 ];

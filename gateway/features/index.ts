@@ -34,6 +34,7 @@ import { recovery } from './recovery/feature.ts';
 import { report, reportMails } from './reports/feature.ts';
 import { reserve } from './reserve/feature.ts';
 import { scopeFacts } from './scope-facts/feature.ts';
+import { secrets } from './secrets/feature.ts';
 import { sensorList } from './sensor-list/feature.ts';
 import { siteSettings } from './settings/feature.ts';
 import { siteFile } from './site-file/feature.ts';
@@ -62,6 +63,7 @@ export const FEATURES: readonly Feature[] = [
   sensorList,
   inputs,
   updates,
+  secrets,
   notifications,
   alerts,
   sites,

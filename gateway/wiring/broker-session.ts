@@ -8,6 +8,7 @@ import {
   FEED_REQUEST_TOPIC,
   FEED_RESPONSE_TOPIC,
   HOME_ASSISTANT_STATUS_TOPIC,
+  type MeshTopic,
   meshTopic,
   parseMeshTopic,
   parseShardTopic,
@@ -46,6 +47,8 @@ export class BrokerSession {
   /** The audit notices that no gateway has cleared yet, by topic. */
   readonly notices = new Map<string, AuditNotice>();
   onNotice = (): void => {};
+  /** Gets the requests for secrets from the devices of this gateway's shards. */
+  onSecretsRequest = (_topic: MeshTopic, _payload: Uint8Array): void => {};
   #subscribers: Subscribers | undefined;
   readonly #log: Logger;
   readonly #noticePrefix: string;
@@ -128,10 +131,13 @@ export class BrokerSession {
     const { intake } = readings;
     const of = parseShardTopic(topic);
     if (of === undefined) return undefined;
-    if (FED_KINDS.has(parseMeshTopic(of.topic)?.kind ?? '')) {
+    const parsed = parseMeshTopic(of.topic);
+    if (FED_KINDS.has(parsed?.kind ?? '')) {
       return shards.mirrored.has(of.shard) ? undefined : intake.take(topic, payload);
     }
     if (!shards.owns(of.shard)) return undefined;
+    if (parsed?.kind === '$secrets/get') this.onSecretsRequest(parsed, payload);
+    if (parsed?.kind.startsWith('$secrets')) return undefined;
     const answer = time.answer(topic, payload);
     // Publishes the time response without a retry, since a device that gets none asks again.
     if (answer !== undefined) this.send(answer.topic, Buffer.from(answer.payload));

@@ -26,11 +26,11 @@ const BRIDGE_STATE = '$SYS/broker/connection/%c/state';
 
 const DEVICE_KINDS: readonly TopicKind[] = [
   ...(['state', 'backfill', 'availability', 'meta', 'gap', 'time', 'reply'] as const),
-  ...(['shadow/get', 'shadow/update'] as const),
+  ...(['shadow/get', 'shadow/update', '$secrets/get'] as const),
 ];
 const CONTROL_KINDS = TOPIC_KINDS.filter((kind) => !DEVICE_KINDS.includes(kind));
 /** Mesh topics that brokers, gateways and operators publish. */
-const CONTROL_TOPIC = new RegExp(`^${MESH_PREFIX}[^/]*/[^/]*/(${CONTROL_KINDS.join('|')})$`);
+const CONTROL_TOPIC = new RegExp(`^${MESH_PREFIX}[^/]*/[^/]*/(${CONTROL_KINDS.map(RegExp.escape).join('|')})$`);
 /** The discovery messages and entity states that gateways publish. */
 const ENTITY_TOPIC = /^homeassistant\/(?:lattice\/|[^/]+\/lattice_[^/_]*_)/;
 
@@ -74,7 +74,7 @@ const NO_ENTRIES: readonly Entry[] = [];
 const NO_RULES: AccessList = { allow: NO_ENTRIES, deny: NO_ENTRIES };
 const EVERYTHING = new Entry('#', isReserved);
 /** Calls are for operators: their arguments and results may hold secrets. */
-const CALL_TOPIC = new RegExp(`^${MESH_PREFIX}[^/]*/[^/]*/(cmd|reply)$`);
+const CALL_TOPIC = new RegExp(`^${MESH_PREFIX}[^/]*/[^/]*/(cmd|reply|\\$secrets(/get)?)$`);
 const READER_READS = new Entry('#', (topic) => isReserved(topic) || CALL_TOPIC.test(topic));
 const DEVICE_READS = [HOME_ASSISTANT_STATUS_TOPIC, BROKERS_TOPIC, KEY_OFFER_TOPIC].map(exact);
 /**

@@ -30,7 +30,7 @@ const UPLOADS_MAX = 4;
 const PUBLISH_ATTEMPTS_MAX = 100;
 
 type PutOptions = Options & { artifact: string; file: string; label?: string; key?: string };
-type Published = Pick<Manifest, 'name' | 'version' | 'root' | 'sizeBytes'> & {
+type Published = Pick<Manifest, 'name' | 'version' | 'root' | 'sizeBytes' | 'label'> & {
   publicKey: string;
   chunks: number;
   sent: number;
@@ -70,7 +70,7 @@ export async function publishArtifact(options: PutOptions): Promise<Published> {
       try {
         await callSite(options, ARTIFACTS.publish, { body: release });
         const { root } = checkedManifest(release);
-        return { name, version, root, publicKey: release.publicKey, sizeBytes, chunks: chunks.length, ...uploaded };
+        return { ...manifest, root, publicKey: release.publicKey, chunks: chunks.length, ...uploaded };
       } catch (error) {
         // Another command has taken the version meanwhile.
         if (codeOf(error) !== 'ARTIFACT_OUTDATED' || named.version || attempt === PUBLISH_ATTEMPTS_MAX) throw error;

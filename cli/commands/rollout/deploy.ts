@@ -1,20 +1,14 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { basename, dirname, join, parse, resolve } from 'node:path';
-import { io } from '../../../core/base/command/io.ts';
 import { bytes, printResult } from '../../../core/base/command/output.ts';
-import { escapeField } from '../../../core/base/command/terminal.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { delay, systemClock } from '../../../core/base/time/index.ts';
-import { packApp } from '../../../core/device/apps/index.ts';
 import { APP_PREFIX } from '../../../core/device/updates/index.ts';
 import { ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { selectedAmong } from '../../clients/selection.ts';
 import { shutdownSignal } from '../../clients/site.ts';
-import { publishArtifact } from '../artifact/artifacts.ts';
 import { collectProgram } from '../deploy/collect.ts';
+import { NAME_LENGTH_MAX, nameOf, publishProgram, say, warn } from '../deploy/program.ts';
 import { atSites, beginRollout, type StartOptions, textOf } from './rollouts.ts';
 
 interface DeployOptions extends Omit<StartOptions, 'artifact'> {
@@ -27,9 +21,6 @@ interface DeployOptions extends Omit<StartOptions, 'artifact'> {
 }
 
 const POLL_MS = 1_000;
-const NAME_LENGTH_MAX = 64 - APP_PREFIX.length;
-
-const say = (text: string): void => void io().stderr.write(`${escapeField(text)}\n`);
 
 /** Exit code 1 if the rollout halted or a device failed. Throws USAGE, DEVICE_DEFINITION_INVALID, ROLLOUT_BUSY and others. */
 export async function deploy(options: DeployOptions): Promise<number> {
@@ -44,33 +35,16 @@ export async function deploy(options: DeployOptions): Promise<number> {
       `--name must be 1 to ${NAME_LENGTH_MAX} letters, digits, dots, dashes or underscores.`,
     );
   const platforms = await platformsOf(options);
-  const warn = (text: string): void => say(`Warning: ${text}`);
   const program = file === undefined ? undefined : collectProgram(file, { include, platforms, warn });
-  const folder = await mkdtemp(join(tmpdir(), 'lattice-deploy-'));
-  let view: RolloutView;
-  try {
-    const archive = join(folder, 'program');
-    await packApp(program?.entry, program?.files ?? [], archive);
-    if (program) say(`Uploading ${name}: ${program.files.length} ${program.files.length === 1 ? 'file' : 'files'}.`);
-    const { version, sizeBytes } = await publishArtifact({ ...options, artifact: APP_PREFIX + name, file: archive });
-    view = await beginRollout({ ...options, artifact: `${APP_PREFIX}${name}@${version}` });
-    say(`Signed ${name}@${version} (${bytes(sizeBytes)}), and started the rollout ${view.id}.`);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+  const { version, sizeBytes } = await publishProgram(options, name, program);
+  let view = await beginRollout({ ...options, artifact: `${APP_PREFIX}${name}@${version}` });
+  say(`Signed ${name}@${version} (${bytes(sizeBytes)}), and started the rollout ${view.id}.`);
   if (options.wait) view = await follow(options, view);
   printResult(options.json, view, textOf);
   if (!hasEnded(view)) say(`The rollout continues. See \`lattice rollout status ${view.id}\`.`);
   const hasFailed = view.phase === 'halted' || view.failures.length > 0;
   if (hasFailed && file !== undefined) say("`lattice device logs NAME` shows a device's log.");
   return hasFailed || (options.wait && !hasEnded(view)) ? EXIT.failed : EXIT.ok;
-}
-
-/** The file's name, or its folder's for an index.ts. */
-function nameOf(file: string): string {
-  const { name } = parse(file);
-  const given = name === 'index' ? basename(dirname(resolve(file))) : name;
-  return given.replace(/[^\w.-]+/g, '-').slice(0, NAME_LENGTH_MAX) || name;
 }
 
 /** The platforms of the selected Pis. Throws USAGE if a name or pattern selects none. */

@@ -24,8 +24,6 @@ type ApplyOptions = Options & { dryRun?: boolean; prune?: boolean; yes?: boolean
 
 interface Origin {
   folder: string;
-  options: Options;
-  isDryRun: boolean;
   /** Where the reference is in the site file. */
   path: Remark['path'];
 }
@@ -62,13 +60,22 @@ export async function loadSiteFile(given: string, options: ApplyOptions) {
     path.length === 0 ? `${file}: ${message}` : `${file}:${lineOf(path) ?? 1}: ${path.join('.')}: ${message}`;
   const errors: Remark[] =
     value?.constructor === Object ? [] : [{ path: [], message: 'It must have sections, such as `rules:`.' }];
+  const uploads: (() => Promise<void>)[] = [];
   const resolved = async (part: unknown, path: Remark['path']): Promise<unknown> => {
     if (typeof part === 'number' && !Number.isFinite(part)) errors.push({ path, message: 'must be a finite number' });
+    if (part && /^profiles\.\d+\.program$/.test(path.join('.')) && !Object(part).digest) {
+      const { declaredProgram } = await import('../deploy/program.ts');
+      const declared = await declaredProgram(part, dirname(file), { data: options.data }).catch((error) => {
+        errors.push({ path, message: messageOf(error) });
+      });
+      if (declared) uploads.push(declared.upload);
+      return declared?.program;
+    }
     if (typeof part !== 'object' || part === null) return part;
     const entries = Object.entries(part);
     const [key = '', argument] = entries.length === 1 ? entries[0]! : [];
     try {
-      const origin = { folder: dirname(file), options, isDryRun: options.dryRun === true, path };
+      const origin = { folder: dirname(file), path };
       if (Object.hasOwn(REFERENCES, key)) return (await REFERENCES[key]!(String(argument), origin)) ?? part;
     } catch (error) {
       errors.push({ path, message: messageOf(error) });
@@ -86,17 +93,18 @@ export async function loadSiteFile(given: string, options: ApplyOptions) {
       });
   };
   refuse(errors);
-  return { site, placed, refuse };
+  return { site, placed, refuse, uploads };
 }
 
 export async function apply(options: ApplyOptions, given: string, show = printText(options)): Promise<ApplyResult> {
-  const { site, placed, refuse } = await loadSiteFile(given, options);
+  const { site, placed, refuse, uploads } = await loadSiteFile(given, options);
   const request = (dryRun: boolean) =>
     callSite(options, SITE_FILE.apply, { body: { site, dryRun, prune: options.prune, confirm: options.yes } });
   const planned = await request(true);
   refuse(planned.errors);
   for (const warning of planned.warnings) io().stderr.write(`Warning: ${placed(warning)}\n`);
   if (planned.changes[0]) show(`${planned.changes.map(changeText).join('\n')}\n`);
+  for (const upload of options.dryRun ? [] : uploads) await upload();
   const total = planned.changes.length;
   for (let left = options.dryRun ? 0 : total; left > 0;) {
     const { errors, changes, written } = await request(false);

@@ -1,4 +1,5 @@
 /* A program's archive is the gzip of one JSON line, which lists the files, and then their contents in that order. */
+import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
 import { mkdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -45,8 +46,12 @@ function checked(header: unknown): z.infer<typeof headerSchema> {
   return data;
 }
 
-/** Writes the same bytes for the same files. An archive without an entry runs no program. Throws ARTIFACT_INVALID past a limit. */
-export async function packApp(entry: string | undefined, files: AppFile[], to: string): Promise<void> {
+/**
+ * An archive without an entry runs no program. Resolves with a digest of the content, which unlike the compressed bytes is the same on every
+ * machine. Throws ARTIFACT_INVALID past a limit.
+ */
+export async function packApp(entry: string | undefined, files: AppFile[], to: string): Promise<string> {
+  const digest = createHash('sha256');
   const sorted = files.toSorted((one, other) => (one.path < other.path ? -1 : 1));
   const listed = sorted.map(async ({ path, source, text }, at) => {
     const stats = await stat(source);
@@ -57,14 +62,17 @@ export async function packApp(entry: string | undefined, files: AppFile[], to: s
   });
   const header = checked({ entry, files: await Promise.all(listed) });
   async function* contents(): AsyncGenerator<Buffer> {
+    digest.update(JSON.stringify(header));
     yield Buffer.from(`${JSON.stringify(header)}\n`);
     for (const [at, { source, text }] of sorted.entries()) {
       const bytes = text === undefined ? await readFile(source) : Buffer.from(text);
       if (bytes.length !== header.files[at]?.sizeBytes) throw invalid(`${source} changed while it was packed.`);
+      digest.update(bytes);
       yield bytes;
     }
   }
   await pipeline(contents, createGzip(), createWriteStream(to));
+  return `sha256:${digest.digest('hex').slice(0, 24)}`;
 }
 
 /** Unpacks into an empty or new folder, and returns the entry's path in it. Throws ARTIFACT_INVALID, or the file system's error. */

@@ -10,6 +10,10 @@ const metricName = z
   .refine(isMetricName, 'must be a letter followed by at most 63 letters, digits or underscores')
   .refine((name) => !['ts', 'seq', 'boot', 'tq'].includes(name), 'is reserved');
 
+export const secretNameSchema = z
+  .string()
+  .regex(/^[A-Za-z]\w{0,63}$/, 'must be a letter followed by at most 63 letters, digits or underscores');
+
 const metricSchema = z.strictObject({
   unit: z.string().min(1).max(32).optional(),
   kind: z.enum(['measurement', 'counter', 'daily', 'net', 'amount', 'state', 'text', 'event']).optional(),
@@ -36,6 +40,7 @@ const definitionSchema = z.strictObject({
   model: z.string().min(1).max(100).optional(),
   metrics: metricsSchema,
   settings: defaultsSchema.optional(),
+  secrets: z.array(secretNameSchema).optional(),
   start: callback,
 });
 

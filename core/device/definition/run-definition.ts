@@ -2,6 +2,7 @@ import { seededRandom, systemRandom } from '../../base/random/index.ts';
 import { systemClock as clock, DAY_MS, HOUR_MS, MINUTE_MS, waitAtMost } from '../../base/time/index.ts';
 import type { Values } from '../../protocol/index.ts';
 import type { Method } from '../calls/index.ts';
+import type { Secrets } from '../link/index.ts';
 import { RunningDevice } from './running-device.ts';
 import { Sampler } from './sampler.ts';
 import type { Settings } from './settings.ts';
@@ -14,6 +15,7 @@ const STOP_TIMEOUT_MS = 5_000;
 interface Connected {
   name: string;
   settings: () => Settings;
+  secrets?: Secrets | undefined;
   /** Mesh time, once it is known. */
   nowMs: () => number | undefined;
   record: (values: Values) => Promise<void>;
@@ -40,7 +42,7 @@ export async function runDefinition(
     seed,
     file,
   }: { isSimulated?: boolean | undefined; seed?: number | string | undefined; file?: string },
-  { name, settings, nowMs, record, identify, warn, onSkipped = warn }: Connected,
+  { name, settings, secrets, nowMs, record, identify, warn, onSkipped = warn }: Connected,
 ): Promise<DefinitionRun> {
   let { intervalMs } = settings();
   const sample = async (): Promise<Values> => {
@@ -69,6 +71,7 @@ export async function runDefinition(
     hourAt: (wallMs) => ((wallMs - new Date(wallMs).getTimezoneOffset() * MINUTE_MS) % DAY_MS) / HOUR_MS,
     random: seed === undefined ? systemRandom() : seededRandom(seed).fork(name),
     settings: settings(),
+    secrets,
     report: () => sampler.request(),
     emit: (values) => void record(values).catch(warn),
     onFailure: warn,

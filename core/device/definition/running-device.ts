@@ -4,6 +4,7 @@ import type { Random } from '../../base/random/index.ts';
 import { type Clock, delay, type Timer } from '../../base/time/index.ts';
 import { DECLARED_METRICS_MAX, type DeviceMeta, type Values } from '../../protocol/index.ts';
 import { builtInMethods, type Method, method, Switch, type Timing } from '../calls/index.ts';
+import type { Secrets } from '../link/index.ts';
 import { behaviorFaultsOf } from './definition.ts';
 import { failureOf, placeOf, refuse } from './failure.ts';
 import { DeclaredMetrics } from './metrics.ts';
@@ -19,6 +20,7 @@ export interface DeviceHost {
   hourAt(wallMs: number): number;
   random: Random;
   settings: Settings;
+  secrets?: Secrets | undefined;
   /** The definition's file, for errors that have no line. */
   file?: string | undefined;
   /** Asks for a reading outside the schedule. It may be called before the device has started. */
@@ -35,6 +37,7 @@ const paramsSchema = z.record(z.string(), z.unknown());
 
 /** One device of a definition. Every call into the user's code passes through here, and fails with DEVICE_CODE_FAILED. */
 export class RunningDevice {
+  readonly #definition: DeviceDefinition;
   readonly #host: DeviceHost;
   readonly #metrics: DeclaredMetrics;
   readonly #settings: Settings;
@@ -44,10 +47,14 @@ export class RunningDevice {
   #unsentEvents: Values[] | undefined;
   #steppedMs: number;
   #isReading = false;
+  /** Set while the definition is not started, which includes a restart. `#isEnded` is final. */
   #isStopped = false;
+  #isEnded = false;
+  #secrets: Secrets | undefined;
+  #restarting: Promise<void> | undefined;
 
   private constructor(definition: DeviceDefinition, host: DeviceHost) {
-    this.#host = host;
+    [this.#definition, this.#host, this.#secrets] = [definition, host, host.secrets];
     this.#metrics = declaredMetrics.get(definition) ?? new DeclaredMetrics(definition.metrics);
     declaredMetrics.set(definition, this.#metrics);
     this.#settings = { ...host.settings };
@@ -57,14 +64,32 @@ export class RunningDevice {
   /** Runs the definition's `start`, and turns its switches off. */
   static async start(definition: DeviceDefinition, host: DeviceHost): Promise<RunningDevice> {
     const device = new RunningDevice(definition, host);
+    await device.#start();
+    return device;
+  }
+
+  async #start(): Promise<void> {
     try {
-      device.#adopt(await device.run(() => definition.start(device.#context())));
-      for (const each of device.#switches.values()) await each.command(false);
+      this.#adopt(await this.run(() => this.#definition.start(this.#context())));
+      for (const each of this.#switches.values()) await each.command(false);
     } catch (error) {
-      await device.stop();
+      await this.#stop();
       throw error;
     }
-    return device;
+  }
+
+  /** If a declared secret has changed, or the last restart has failed, stops the definition and starts it again. Never rejects. */
+  applySecrets(secrets: Secrets): Promise<void> {
+    const restart = async (): Promise<void> => {
+      const hasChanged = this.#definition.secrets?.some((name) => secrets[name] !== this.#secrets?.[name]);
+      if (this.#isEnded || !(hasChanged || this.#isStopped)) return;
+      await this.#stop();
+      [this.#secrets, this.#isStopped] = [secrets, false];
+      await this.#start();
+      this.#host.report();
+    };
+    this.#restarting = Promise.resolve(this.#restarting).then(restart).catch(this.#host.onFailure);
+    return this.#restarting;
   }
 
   get switches(): string[] {
@@ -135,8 +160,10 @@ export class RunningDevice {
       if (pulseMs !== undefined) await delay(this.#host.clock, pulseMs).then(() => this.#switches.get(name)?.idle());
     };
     const methods = builtInMethods({ ...machine, ...(this.#switches.size > 0 && { setGpio }) });
-    for (const [name, own] of Object.entries(this.#behavior.methods ?? {})) {
+    for (const name of this.ownMethods) {
       const call = async (params: Record<string, unknown>): Promise<unknown> => {
+        const own = this.#behavior.methods?.[name];
+        if (own === undefined) throw new LatticeError('DEVICE_BUSY', 'The device is starting again.');
         const result = await (async () => this.run(() => own(params)))().catch(refuse);
         this.#host.report();
         return result;
@@ -158,6 +185,12 @@ export class RunningDevice {
 
   /** Cancels the timers, and turns the switches off for good. Resolves with whether any was not off. Idempotent. */
   async turnOff(): Promise<boolean> {
+    this.#isEnded = true;
+    if (this.#restarting) await this.#restarting;
+    return this.#turnOff();
+  }
+
+  async #turnOff(): Promise<boolean> {
     if (this.#isStopped) return false;
     this.#isStopped = true;
     for (const timer of this.#timers ?? []) timer.cancel();
@@ -172,7 +205,14 @@ export class RunningDevice {
   /** Turns the switches off, and runs the device's `stop`. Never rejects. */
   async stop(): Promise<void> {
     await this.turnOff();
-    if (this.#behavior.stop) await (async () => this.run(() => this.#behavior.stop?.()))().catch(this.#host.onFailure);
+    await this.#stop();
+  }
+
+  async #stop(): Promise<void> {
+    await this.#turnOff();
+    const behavior = this.#behavior;
+    this.#behavior = { read: () => undefined };
+    if (behavior.stop) await (async () => this.run(() => behavior.stop?.()))().catch(this.#host.onFailure);
   }
 
   #adopt(behavior: DeviceBehavior): void {
@@ -186,13 +226,14 @@ export class RunningDevice {
     if (faults !== undefined)
       throw failureOf(`start() returned an invalid device: ${faults}`, this.#host.name, this.#host.file);
     this.#behavior = behavior;
-    for (const name of names) this.#switches.set(name, this.#switchOf(name));
+    this.#switches.clear();
+    for (const name of names) this.#switches.set(name, this.#switchOf(name, behavior));
   }
 
-  #switchOf(name: string): Switch {
+  #switchOf(name: string, behavior: DeviceBehavior): Switch {
     return new Switch({
       clock: this.#host.clock,
-      drive: (isOn) => this.run(() => this.#behavior.switches?.[name]?.(isOn)),
+      drive: (isOn) => this.run(() => behavior.switches?.[name]?.(isOn)),
       after: (delayMs, callback) => this.#after(delayMs, callback),
       onChange: () => this.#host.report(),
     });
@@ -266,9 +307,21 @@ export class RunningDevice {
         normal: (mean: number, standardDeviation: number) => mean + standardDeviation * random.gaussian(),
       }),
       settings: this.#settings,
+      secrets: declaredSecrets(this.#definition.secrets ?? [], this.#secrets),
       // The reading under way has the present values, and asking for another from within it would never end.
       report: () => void (this.#isReading || host.report()),
       emit: (metric, value = true) => this.#emit(this.#metrics.eventOf(metric, value)),
     };
   }
+}
+
+/** Reading a name that is not declared throws, since it would otherwise look like a secret that nobody has set. */
+function declaredSecrets(names: readonly string[], all: Secrets = {}): DeviceContext['secrets'] {
+  return new Proxy(Object.fromEntries(names.map((name) => [name, all[name]])), {
+    get(known, name) {
+      if (name in known || typeof name !== 'string' || ['then', 'toJSON'].includes(name))
+        return Reflect.get(known, name);
+      throw new Error(`Add ${name} to the definition's secrets: defineDevice({ secrets: ['${name}'], … })`);
+    },
+  });
 }

@@ -64,6 +64,8 @@ export interface DeviceContext<S extends object = object, Events = string> {
   readonly random: DeviceRandom;
   /** This object always has the present values. */
   readonly settings: DeviceSettings<S>;
+  /** The values of the declared `secrets`. One that is not set for this device is undefined. When one changes, the device starts again. */
+  readonly secrets: Readonly<Record<string, string | undefined>>;
   /** Takes a reading once the calling function returns, for a change that cannot wait for the interval. */
   report(): void;
   /** Sends one occurrence of a metric whose kind is `event`, at once. The value defaults to `true`. */
@@ -128,6 +130,8 @@ export interface DeviceDefinition<
   metrics: M;
   /** What operators can change with `lattice shadow set`, with the defaults. `intervalMs` defaults to 10,000. */
   settings?: S;
+  /** The names of the secrets that `start` reads. Operators set them with `lattice secret set`. */
+  secrets?: readonly string[];
   /** Called once per device. Keep the device's state in here, since a simulated fleet shares the module's variables. */
   start(
     context: DeviceContext<S, string extends keyof M ? string : EventName<NoInfer<M>>>,

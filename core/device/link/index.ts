@@ -11,4 +11,5 @@ export {
 export { DeviceLogin, type SavedLogin, savedLoginSchema } from './device-login.ts';
 export { KnownNodes } from './known-nodes.ts';
 export { type ConnectionEnd, Roaming, type RoamingOptions } from './roaming.ts';
+export { answerSecrets, fetchSecrets, SECRETS_WAIT_MS, type Secrets, SecretsClient, savedSecrets } from './secrets.ts';
 export { type Refusal, SHADOW_HEARD, ShadowClient } from './shadow-client.ts';

@@ -63,7 +63,7 @@ export interface UplinkDeps {
   order: () => BackfillOrder;
   /** Whether the device may search for its site by mDNS. Default: no. */
   isDiscoveryOn?: () => boolean;
-  /** None is called before `start`. `heard` gets method calls and shadow messages. */
+  /** None is called before `start`. `heard` gets method calls, secrets and shadow messages. */
   events: Required<Omit<DeviceLinkEvents, 'heardForeign'>>;
 }
 
@@ -119,7 +119,7 @@ async function assemble(config: UplinkConfig, deps: UplinkDeps, log: DurableLog)
     brokers: config.brokers,
     nodes,
     login: account,
-    hears: [...time.hears, ...SHADOW_HEARD, 'cmd'],
+    hears: [...time.hears, ...SHADOW_HEARD, 'cmd', '$secrets'],
     random: random.fork('link'),
     events: {
       up(broker) {

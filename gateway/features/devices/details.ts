@@ -33,7 +33,7 @@ export async function deviceDetails(
     assumedUnits: [],
     unread: [],
     oversized: [],
-    ...(isOwn && parts.originsOf()?.(device.device, viewer.sees)),
+    ...(isOwn && (await parts.originsOf()?.(device.device, viewer.sees))),
   };
   const notes = [
     async () => {

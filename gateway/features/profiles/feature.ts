@@ -4,6 +4,7 @@ import { inSlices } from '../../../core/base/structures/index.ts';
 import { serial } from '../../../core/base/structures/serial.ts';
 import { MINUTE_MS, OnDemandTimer } from '../../../core/base/time/index.ts';
 import { PROFILES, typedProfileSchema } from '../../../core/operations/profiles.ts';
+import { programFileSchema } from '../../../core/operations/updates.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
 import { Collection, section } from '../../collections/index.ts';
@@ -17,7 +18,7 @@ import { profileRoutes } from './routes.ts';
 declare module '../../wiring/feature.ts' {
   interface Provided {
     /** A device's profiles, and where each of its settings comes from. Empty if it matches none. */
-    originsOf(device: string, sees?: Sees): Origins;
+    originsOf(device: string, sees?: Sees): Promise<Origins>;
   }
 }
 
@@ -30,6 +31,7 @@ const NEEDS = [
   'collections',
   'devices',
   'fleet',
+  'ownProgram',
   'readings',
   'settings',
   'shards',
@@ -96,6 +98,13 @@ function start(site: Given): Running {
         key: 'profiles',
         follows: ['settings'],
         schema: typedProfileSchema,
+        written: {
+          schema: typedProfileSchema.extend({ program: programFileSchema.optional() }),
+          of({ program, ...profile }) {
+            const { file, include } = program ?? {};
+            return { ...profile, program: file === undefined ? program : include ? { file, include } : file };
+          },
+        },
         max: PROFILES_MAX,
         idOf: ({ name }) => name,
         read: async () => [...(await records.read()).records.values()],

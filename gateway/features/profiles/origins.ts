@@ -11,11 +11,11 @@ import { RESERVED } from './check.ts';
 export type Origins = Pick<DeviceDetails, 'profiles' | 'origins'>;
 
 /** Each value that a device has, from the first of its own settings and its profiles that sets it. */
-export function originsOf(
-  { config, devices, fleet, state }: Needs<'devices' | 'fleet' | 'state'>,
+export async function originsOf(
+  { config, devices, fleet, ownProgram, state }: Needs<'devices' | 'fleet' | 'ownProgram' | 'state'>,
   device: string,
   sees?: Sees,
-): Origins {
+): Promise<Origins> {
   const profiles = state.profiles.isLoaded ? state.profiles.of(device) : [];
   if (profiles.length === 0) return {};
   const key = deviceKey(config.site, device);
@@ -28,6 +28,9 @@ export function originsOf(
   const present = Array.isArray(report?.items) ? sensorsIn(report.items) : undefined;
   const listed = profiles.flatMap(({ sensors = [] }) => sensors);
   own.sensors = present?.filter((each) => each !== 'i2c' && !hasSensor(listed, each));
+  // The page must open even if the KV store cannot be read.
+  const deployed = profiles.some(({ program }) => program) && (await ownProgram()?.(device).catch(() => ''));
+  if (deployed) own.program = { name: deployed, digest: '' };
   for (const source of [own, ...profiles]) {
     const { name: profile, shadow = {}, sensors = [], program } = source;
     const add = (kind: ValueOrigin['kind'], name: string, option: string | undefined, value: Json): void => {

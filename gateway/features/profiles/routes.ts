@@ -18,6 +18,7 @@ import { type Collection, withRevision } from '../../collections/index.ts';
 import { byPrecedence, selectorOf } from '../../metrics/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { refuse } from '../metrics/site-metrics.ts';
+import { idOf, SECRET_RECORDS } from '../secrets/collection.ts';
 import { checkedProfile, PROFILES_MAX } from './check.ts';
 
 type Given = Needs<'beforeFormula' | 'devices' | 'settings' | 'state'>;
@@ -119,6 +120,8 @@ export function profileRoutes(app: FastifyInstance, site: Given, records: Collec
     await records.change({ id, ...query }, act, (known, draft) => {
       if (draft.modRevision === 0) unknown(all, name);
       if (changesPis(known)) assertAdmin(request);
+      // A later profile of this name must not inherit the secrets.
+      draft.writes.push({ op: 'delete', range: { prefix: SECRET_RECORDS.prefix + idOf({ profile: id }) } });
       return undefined;
     });
   });

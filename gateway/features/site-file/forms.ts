@@ -77,7 +77,7 @@ export function exported(stored: ReadonlyMap<Section, ReadonlyMap<string, unknow
   for (const [section, byId] of stored) {
     const sorted = section.order?.([...byId.values()]) ?? [...byId.keys()].sort().map((id) => byId.get(id));
     const records = sorted.map((record) =>
-      fieldsOf(section, record, (text, path) => {
+      fieldsOf(section, section.written?.of(record) ?? record, (text, path) => {
         const fromFile = section.fileOf?.(path.join('.'), record);
         if (fromFile !== undefined) files[fromFile] = text;
         if (!section.isSecret?.(path.join('.'), text)) return fromFile === undefined ? text : { fromFile };
@@ -104,7 +104,7 @@ export function jsonSchemaOf(sections: readonly Section[]): Fields {
   const reference = z.union([from('fromEnv', 'An environment variable.'), from('fromFile', 'A relative path.')]);
   const options = { io: 'input', target: 'draft-7', unrepresentable: 'any' } as const;
   const schema = z.toJSONSchema(
-    fileSchema(sections, ({ schema }) => schema),
+    fileSchema(sections, ({ schema, written }) => written?.schema ?? schema),
     options,
   );
   const withReferences = (_key: string, node: { type?: unknown; description?: string } | null): unknown =>

@@ -14,7 +14,7 @@ const schema = z.object({
   name: artifactNameSchema,
   version: artifactVersionSchema,
   /** Identifies the content, which may be published again under a higher version. */
-  root: z.string(),
+  digest: z.string(),
   /** If set, the profile selects the devices, and `selector` is empty. */
   profile: z.string().optional(),
   selector: z.object({ devices: names, exclude: names, locations: names, where: names.readonly().optional() }),

@@ -5,17 +5,19 @@
  */
 import { allSiteKeys } from '../../../core/auth/index.ts';
 import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
-import { signRelease, siteArtifactKey } from '../../../core/device/artifacts/index.ts';
+import { type Manifest, signRelease, siteArtifactKey } from '../../../core/device/artifacts/index.ts';
 import { APP_PREFIX, APP_TRACK, parseWanted, updateReportSchema } from '../../../core/device/updates/index.ts';
+import type { Profile } from '../../../core/operations/profiles.ts';
 import {
   DEPLOYMENTS,
   type DeploymentView,
-  type Program,
   plainName,
   ROLLOUT_DEFAULTS,
   type RolloutView,
 } from '../../../core/operations/updates.ts';
-import { type DeviceFacts, matchesPattern } from '../../../core/protocol/index.ts';
+import { type Selector, selects } from '../../../core/protocol/devices/selector.ts';
+import { matchesPattern } from '../../../core/protocol/index.ts';
+import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import type { Collection } from '../../collections/index.ts';
 import type { Artifact, Artifacts } from '../../devices/artifacts/index.ts';
 import {
@@ -28,27 +30,21 @@ import {
   type RolloutRequest,
   type Rollouts,
 } from '../../devices/rollouts/index.ts';
+import { byPrecedence, selectorOf } from '../../metrics/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { DEPLOYMENT_RECORDS, type Deployment, deploymentsOf, supersedes } from './collection.ts';
-
-interface ProfileProgram {
-  name: string;
-  program: Program;
-  by: string;
-  selects(device: string, facts: DeviceFacts): boolean;
-}
 
 interface Options extends Pick<Needs<'devices'>, 'config' | 'clock' | 'devices'> {
   records: Collection<Deployment>;
   artifacts: Artifacts;
   rollouts: Pick<Rollouts, 'begin'>;
-  /** The profiles that have a program, the one that takes precedence first. */
-  profiles(): Promise<ProfileProgram[]>;
+  profiles: Collection<Profile>;
   evidenceOf(key: string): Evidence;
   /** The highest version of a program that a device reports. */
   reportedVersion(): number;
 }
 
+type ProfileProgram = Pick<Deployment, 'name' | 'digest'> & { profile: string; selector: Selector };
 /** A device that may run programs. `key` is its site and own name. */
 type Pi = Evidence & { device: string; key: string; deployments: Deployment[] };
 
@@ -67,9 +63,10 @@ function heldVersion(pi: Evidence): number {
   return Number(/@(\d+)/.exec(String(pi.state[APP_TRACK.wanted]))?.[1] ?? 0);
 }
 const isOnline = ({ availability, meta }: Evidence): boolean => availability === 'online' && mayRunApps(meta);
+const digestOf = ({ label, root }: Manifest): string => (label?.startsWith('sha256:') ? label : root);
 /** The releases with this content, the newest first. */
-const releasesOf = (all: Artifact[], { name, root }: Pick<Deployment, 'name' | 'root'>): Artifact[] =>
-  all.filter(({ manifest }) => manifest.name === name && manifest.root === root).reverse();
+const releasesOf = (all: Artifact[], { name, digest }: Pick<Deployment, 'name' | 'digest'>): Artifact[] =>
+  all.filter(({ manifest }) => manifest.name === name && digestOf(manifest) === digest).reverse();
 const isAmong = (releases: Artifact[], version: number | undefined): boolean =>
   releases.some(({ manifest }) => manifest.version === version);
 
@@ -95,15 +92,25 @@ export class Deployments {
     return mayRunApps(pi.meta) && !isOnline(pi) && wantedVersion(pi) < version;
   }
 
-  /** The name and root of each release that a deployment or a profile needs. */
-  async roots(): Promise<Set<string>> {
-    const ofProfiles = (await this.#options.profiles()).map(({ program }) => APP_PREFIX + program.name + program.root);
-    return new Set([...ofProfiles, ...(await this.#all()).map(({ name, root }) => name + root)]);
+  /** The newest release of each program that a deployment or a profile needs. */
+  async neededVersions(): Promise<(number | undefined)[]> {
+    const [releases, needed] = [
+      await this.#options.artifacts.list(),
+      [...(await this.#all()), ...(await this.#profiles())],
+    ];
+    return needed.map((one) => releasesOf(releases, one)[0]?.manifest.version);
+  }
+
+  /** The program that a device has from `lattice deploy`, unless its profile's wins. Needs no quorum. */
+  async ownProgram(device: string): Promise<string | undefined> {
+    const local = { consistency: 'serializable' } as const;
+    const [winner] = this.#deploymentsOf(device, await this.#all(local), await this.#profiles(local));
+    return winner && !winner.profile ? plainName(winner.name) : undefined;
   }
 
   async list(): Promise<DeploymentView[]> {
     const [all, releases] = [await this.#all(), await this.#options.artifacts.list()];
-    const byWinner = Map.groupBy(await this.#pis(all), ({ deployments }) => deployments[0]);
+    const byWinner = Map.groupBy(await this.#pis(all, await this.#profiles()), ({ deployments }) => deployments[0]);
     return all.map((one) => {
       const [{ id, version, profile, selector, isHalted, by }, pis = []] = [one, byWinner.get(one)];
       const own = releasesOf(releases, one);
@@ -135,7 +142,7 @@ export class Deployments {
     const selector = { devices: own(devices), exclude: [], locations: [], ...(where && { where }) };
     const given = { selector, first: own(request.first), pace: { waves, failingMax, patienceMs }, by };
     const record = recordOf(artifact, await this.#all(), given);
-    const pis = await this.#pis([record]);
+    const pis = await this.#pis([record], []);
     // Without a device to try the release on, a rollout could only wait, and halt in the end.
     const absent = pis.some(isOnline) || request.first.length > 0 ? pis.filter(({ meta }) => !meta) : pis;
     const writes = [{ op: 'put', key: DEPLOYMENT_RECORDS.prefix + record.id, value: JSON.stringify(record) } as const];
@@ -147,15 +154,18 @@ export class Deployments {
   async reconcile(rollouts: readonly Rollout[]): Promise<boolean> {
     const { clock, artifacts } = this.#options;
     if (clock.monotonicMs() < this.#nextLookMs) return true;
-    const local = await this.#options.records.read({ consistency: 'serializable' });
-    const profiles = await this.#options.profiles();
-    this.#ids = new Set(local.records.keys());
-    if (local.records.size + profiles.length === 0) return false;
+    const local = { consistency: 'serializable' } as const;
+    this.#ids = new Set((await this.#all(local)).map(({ id }) => id));
+    if (this.#ids.size + (await this.#profiles(local)).length === 0) return false;
     this.#nextLookMs = clock.monotonicMs() + Math.max(LOOK_MS.min, this.#fleetSize * LOOK_MS.perDevice);
     // The records are read first, so that the releases include all of theirs.
-    const [stored, releases] = [await this.#all(), await artifacts.list({ isFresh: true })];
+    const [stored, profiles, releases] = [
+      await this.#all(),
+      await this.#profiles(),
+      await artifacts.list({ isFresh: true }),
+    ];
     const all = await this.#settle(stored, rollouts, profiles, releases);
-    const due = Map.groupBy(await this.#pis(all), (pi) => {
+    const due = Map.groupBy(await this.#pis(all, profiles), (pi) => {
       if (!isOnline(pi) || !pi.meta?.runsApps) return undefined;
       const [winner] = pi.deployments;
       // During a halt, a Pi that has no program gets the last one that worked.
@@ -176,17 +186,23 @@ export class Deployments {
   async #settle(stored: Deployment[], rollouts: readonly Rollout[], profiles: ProfileProgram[], releases: Artifact[]) {
     const { records } = this.#options;
     const all = stored.map((one) => ({ ...one, ...stateOf(one, rollouts) }));
-    for (const { name: profile, program, by } of profiles) {
-      const [artifact] = releasesOf(releases, { name: APP_PREFIX + program.name, root: program.root });
+    for (const { profile, ...program } of profiles) {
+      const [artifact] = releasesOf(releases, program);
       const latest = all.find((one) => one.profile === profile);
       if (artifact === undefined || (latest && releasesOf([artifact], latest).length > 0)) continue;
       const selector = { devices: [], exclude: [], locations: [] };
-      const record = recordOf(artifact, all, { profile, selector, first: [], pace: ROLLOUT_DEFAULTS, by });
+      const record = recordOf(artifact, all, {
+        profile,
+        selector,
+        first: [],
+        pace: ROLLOUT_DEFAULTS,
+        by: `profile ${profile}`,
+      });
       all.unshift(await records.change(record.id, undefined, () => record));
     }
     const isKept = (one: Deployment): boolean =>
       releasesOf(releases, one).length > 0 &&
-      (one.profile === undefined || profiles.some(({ name }) => name === one.profile)) &&
+      (one.profile === undefined || profiles.some(({ profile }) => profile === one.profile)) &&
       !all.some((later) => supersedes(later, one));
     for (const one of all) {
       const [{ id, isProven, isHalted }, before = one] = [one, stored.find(({ id }) => id === one.id)];
@@ -213,21 +229,39 @@ export class Deployments {
   }
 
   /** The latest first. */
-  async #all(): Promise<Deployment[]> {
-    const { records } = await this.#options.records.read();
+  async #all(read?: ReadOptions): Promise<Deployment[]> {
+    const { records } = await this.#options.records.read(read);
     return [...records.values()].sort((one, other) => other.order - one.order || other.version - one.version);
   }
 
+  /** The profiles that have a program, the one that wins first. */
+  async #profiles(read?: ReadOptions): Promise<ProfileProgram[]> {
+    const { records } = await this.#options.profiles.read(read);
+    return [...records.values()]
+      .sort(byPrecedence)
+      .flatMap(({ name: profile, program, ...rest }) =>
+        program ? { profile, name: APP_PREFIX + program.name, digest: program.digest, selector: selectorOf(rest) } : [],
+      );
+  }
+
+  #deploymentsOf(device: string, all: Deployment[], profiles: ProfileProgram[]): Deployment[] {
+    const facts = this.#options.devices.factsOf(device);
+    return deploymentsOf(
+      all,
+      device,
+      facts,
+      profiles.find(({ selector }) => selects(selector, device, facts))?.profile,
+    );
+  }
+
   /** The devices that one of the deployments applies to, and that run programs or have yet to say so. */
-  async #pis(all: Deployment[]): Promise<Pi[]> {
+  async #pis(all: Deployment[], profiles: ProfileProgram[]): Promise<Pi[]> {
     const { config, devices, evidenceOf } = this.#options;
-    const profiles = await this.#options.profiles();
     await devices.labels.catchUp();
     const names = await devices.matching(undefined);
     this.#fleetSize = names.length;
     return names.flatMap((device) => {
-      const facts = devices.factsOf(device);
-      const deployments = deploymentsOf(all, device, facts, profiles.find((one) => one.selects(device, facts))?.name);
+      const deployments = this.#deploymentsOf(device, all, profiles);
       if (deployments.length === 0) return [];
       const key = `${config.site}/${devices.ownName(device)}`;
       const pi = { ...evidenceOf(key), device, key, deployments };
@@ -237,13 +271,14 @@ export class Deployments {
 }
 
 function recordOf(
-  { manifest: { name, version, root } }: Artifact,
+  { manifest }: Artifact,
   others: Deployment[],
   given: Pick<Deployment, 'profile' | 'selector' | 'first' | 'pace' | 'by'>,
 ): Deployment {
+  const { name, version } = manifest;
   const [order, label] = [1 + (others[0]?.order ?? 0), `${plainName(name)}-${version}`];
   const id = others.some((one) => one.id === label) ? `${label}-${order}` : label;
-  return { id, order, name, version, root, ...given, isProven: false, isHalted: false };
+  return { id, order, name, version, digest: digestOf(manifest), ...given, isProven: false, isHalted: false };
 }
 
 function stateOf(one: Deployment, all: readonly Rollout[]): Partial<Deployment> {

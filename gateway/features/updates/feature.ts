@@ -11,6 +11,7 @@ import { router } from '../../api/index.ts';
 import { type Artifact, Artifacts, keepAddressesAnnounced, reachableUrls } from '../../devices/artifacts/index.ts';
 import { canUpdate, type Evidence, mayRunApps, outcomeIn, Rollouts } from '../../devices/rollouts/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
+import { PROFILE_RECORDS } from '../profiles/collection.ts';
 import { DEPLOYMENT_RECORDS } from './collection.ts';
 import { Deployments } from './deployments.ts';
 import { programTargets } from './program-targets.ts';
@@ -20,6 +21,13 @@ const NEEDS = ['cluster', 'collections', 'deps', 'devices', 'fleet', 'state'] as
 const KEPT_MAX = 10;
 /** A recent release is kept beyond that, since its deployment may be about to start. */
 const RECENT = { ms: 600_000, max: 60 };
+
+declare module '../../wiring/feature.ts' {
+  interface Provided {
+    /** The program that a device has from a deployment of its own, if no profile's wins. */
+    ownProgram: (device: string) => Promise<string | undefined>;
+  }
+}
 
 type Given = Needs<(typeof NEEDS)[number]>;
 
@@ -102,14 +110,14 @@ async function start({
     rollouts,
     evidenceOf,
     records: collections.of(DEPLOYMENT_RECORDS),
-    profiles: async () => [],
+    profiles: collections.of(PROFILE_RECORDS),
     reportedVersion: () => reportedVersion(),
   });
   const desired = () => [...shadows.records.keys(site)].map((key) => shadows.records.agreed(key)?.settings ?? {});
   const makeRoom = async (): Promise<void> => {
-    const roots = await deployments.roots();
+    const needed = await deployments.neededVersions();
     const isKept = ({ manifest, atMs }: Artifact, rank: number): boolean =>
-      roots.delete(manifest.name + manifest.root) || (rank < RECENT.max && clock.wallMs() - atMs < RECENT.ms);
+      needed.includes(manifest.version) || (rank < RECENT.max && clock.wallMs() - atMs < RECENT.ms);
     return prunePrograms(artifacts, rollouts, desired, isKept);
   };
   const wantedBy = (device: string) =>
@@ -136,6 +144,7 @@ async function start({
     void keepAddressesAnnounced(group, { site, name: id, urls, clock: deps.clock, signal: stopped.signal });
   };
   return {
+    provides: { ownProgram: (device) => deployments.ownProgram(device) },
     routes(app) {
       void app.register(artifactRoutes(artifacts, rollouts, config, makeRoom, wantedBy, reportedVersion));
       rolloutRoutes(router(app), rollouts, deployments);
@@ -165,7 +174,7 @@ async function* chunksOf(artifacts: Artifacts, releases: readonly Artifact[]): A
   }
 }
 
-/** Removes all but the newest releases of programs, except those that a device's desired state or a rollout in progress names. `isKept` is asked newest first. */
+/** Removes all but the newest releases of programs, except those that a device's desired state or a rollout in progress names. `isKept` can keep more. */
 export async function prunePrograms(
   artifacts: Pick<Artifacts, 'list' | 'remove'>,
   rollouts: Pick<Rollouts, 'isNeeded'>,

@@ -216,6 +216,9 @@ PUT /artifacts/chunks/:chunk operator
 POST /artifacts/releases operator artifact.put
 POST /artifacts/releases/:name/:version/check operator
 POST /artifacts/releases/:name/:version/remove operator artifact.remove
+GET /secrets operator
+POST /secrets operator secret.set
+POST /secrets/remove operator secret.remove
 GET /deployments reader
 DELETE /deployments/:id operator deployment.remove
 GET /rollouts reader console

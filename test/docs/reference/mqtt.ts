@@ -114,6 +114,11 @@ const KINDS: Record<TopicKind, Topic> = {
   time: ['device, gateway', 'Requests mesh time. Between gateways, an internal clock probe. QoS 0.', 'Time request'],
   now: ['gateway', 'Responds to `time`. QoS 0.', 'Time response'],
   sync: ['gateway', 'Internal CRDT replication between sites; `{device}` is the sending site. QoS 0.'],
+  '$secrets/get': ['device', "Internal: requests the secrets of the device's program. QoS 0."],
+  $secrets: [
+    'gateway',
+    'Internal: the secrets, which only that device can decrypt; or empty, if they may have changed. QoS 0.',
+  ],
   'shadow/get': ['device', 'Requests the shadow. Empty, or an object with `clientToken`.'],
   'shadow/get/accepted': ['gateway', 'The whole shadow.', 'Shadow document'],
   'shadow/get/rejected': REJECTED,

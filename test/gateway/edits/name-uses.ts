@@ -105,6 +105,13 @@ export const USES: Use[] = [
     RELEASE,
   ),
 
+  anyName('POST /secrets {"device":"$name","name":"k$level","value":"x"}', '"device":"$name"'),
+  anyName('GET /secrets?device=$name', 'k$level'),
+  anyName('secret list --device $name', 'k$level +$name'),
+  anyName('POST /secrets/remove {"device":"$name","name":"k$level"}', '^\\{\\}'),
+  anyName('secret remove k$level --device $name', '$name has no secret'),
+  anyName('secret set k$level --device $name --profile $tag', 'either --device or --profile'),
+
   called('device call $name $tag --timeout-s $timeout'),
   called(`POST ${DEVICE}/call {"method":"$tag","timeoutS":$timeout}`),
   called('device logs $name', { shows: `${TOPIC}/cmd .*logs` }),

@@ -31,6 +31,7 @@ const RULES = {
   ],
   refuse: [
     ...kinds('cmd reply health linkgap access deadletter time now sync shadow/update/delta shadow/update/documents'),
+    ...kinds('$secrets $secrets/get'),
     ...['get', 'update', 'set'].flatMap((verb) =>
       kinds(`shadow/${verb} shadow/${verb}/accepted shadow/${verb}/rejected`),
     ),

@@ -38,6 +38,37 @@ describe('a definition', () => {
 });
 
 describe('a running device', () => {
+  it('starts again when a declared secret changes, with its switches off, and after a start that failed', async () => {
+    const log = [];
+    const start = ({ secrets: { KEY } }) => {
+      if (KEY === 'wrong') throw new Error('Denied');
+      return {
+        read: () => ({ level: KEY?.length ?? 0 }),
+        switches: { pump: (isOn) => log.push(`${KEY} ${isOn}`) },
+        methods: { key: () => KEY },
+        stop: () => log.push(`${KEY} stops`),
+      };
+    };
+    const { device, failures } = await run({ secrets: ['KEY'], start });
+    const methods = device.methods({ identify: () => ({}) });
+    await device.setSwitch('pump', true);
+    log.length = 0;
+    await device.applySecrets({ OTHER: 'x' });
+    await device.applySecrets({ KEY: 'one' });
+    expect(log).toEqual(['undefined false', 'undefined stops', 'one false']);
+    expect(await methods.key.prepare({}, {})()).toBe('one');
+    await device.applySecrets({ KEY: 'wrong' });
+    expect([device.read(), failures]).toEqual([{}, [expect.stringContaining('Denied')]]);
+    await device.applySecrets({ KEY: 'right' });
+    expect(device.read()).toEqual({ level: 5, pump: false });
+    await Promise.all([device.stop(), device.applySecrets({ KEY: 'late' })]);
+    expect(log.slice(-2)).toEqual(['right false', 'right stops']);
+  });
+
+  it('names a secret that it reads without declaring it', async () => {
+    await expect(run({ start: ({ secrets }) => secrets.KEY })).rejects.toThrow("secrets: ['KEY']");
+  });
+
   it('sends each event in a reading of its own, once, and refuses other metrics and values', async () => {
     let [emit, reports] = [undefined, 0];
     const start = (context) => {

@@ -27,13 +27,15 @@ async function connect(device: string, login = {}) {
   return pi;
 }
 
-function deploy(program: string, selector: string) {
+function writeProgram(program: string): string {
   const file = join(site.node.dataDir, `${program}.ts`);
   writeFileSync(file, `export default { model: '${program}', metrics: {}, start: () => ({ read() {} }) };`);
-  return run(`deploy ${file} ${selector} --no-wait`);
+  return file;
 }
+const deploy = (program: string, selector: string) => run(`deploy ${writeProgram(program)} ${selector} --no-wait`);
 
-const rollouts = async (program: string) => (await callSite({ data: site.node.dataDir }, ROLLOUTS.list)).filter((one) => one.program === program);
+const rollouts = async (program: string) =>
+  (await callSite({ data: site.node.dataDir }, ROLLOUTS.list)).filter((one) => one.program === program);
 /** The program's last rollout, once it is the given one and has reached the phase. */
 const ended = (program: string, phase: string, count = 1) =>
   eventually(async () => {
@@ -134,4 +136,32 @@ it('is not halted by a new Pi that is unplugged during its trial, and follows a 
   await runs(await connect('e-3'), 'pump');
   await site.clock.advance(6_000);
   expect(first.tried).toEqual(['older', 'pump']);
+});
+
+it("rolls out a profile's program, returns to an earlier one, and lets a Pi's own deployment win", async () => {
+  const file = join(site.node.dataDir, 'fleet.yaml');
+  const apply = async (program: string) => {
+    writeProgram(program);
+    writeFileSync(file, `profiles: [{ name: coop, devices: [f-*], program: ${program}.ts }]`);
+    await site.node.cli(`apply ${file}`);
+  };
+  const [first, second] = [await connect('f-1'), await connect('f-2')];
+  await apply('door');
+  await ended('door', 'done');
+  await deploy('lamp', '--device f-2');
+  await ended('lamp', 'done');
+  await apply('feeder');
+  await ended('feeder', 'done');
+  await apply('door');
+  await ended('door', 'done', 2);
+  expect([first.tried, second.tried]).toEqual([
+    ['door', 'feeder', 'door'],
+    ['door', 'lamp'],
+  ]);
+  expect((await site.node.json('device show f-2')).origins).toMatchObject([{ value: 'lamp', overrides: ['coop'] }]);
+
+  await site.node.cli('profile remove coop');
+  await eventually(async () => expect(await site.node.cli('deployment list')).not.toContain('coop'));
+  writeFileSync(file, 'profiles:\n  - name: coop\n    program: missing.ts\n');
+  expect((await run(`apply ${file}`)).stderr).toMatch(/fleet.yaml:3: .*missing.ts is not a file/);
 });

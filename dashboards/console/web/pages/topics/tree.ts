@@ -41,6 +41,7 @@ const INTERNAL_KINDS = new Set([
   'time',
   'now',
   'sync',
+  '$secrets',
 ]);
 
 /** Whether Lattice publishes a topic for its own use. `parts` are the ids of the brokers and gateways. */
