@@ -13,7 +13,7 @@ const HELP = `npm run bench -- profiles [OPTIONS]
 
 Gives a profile with a calibration, a formula and a shadow setting to 50,000 devices that have reported, on a \`lattice serve\`. Counts the keys
 that this adds to the KV store and the documents that it adds to the shared state, once every device has reported again. Neither may grow with
-the devices. It takes about a minute.
+the devices. It takes about two minutes.
 Exit code 1 when a goal is missed, 2 when it cannot run.
 
   --quick   only 2,000 devices
@@ -46,11 +46,10 @@ await runIn(tmpdir(), 'bench-profiles', async (folder) => {
   };
 
   await round();
-  const plainMs = await spent(round);
   const before = await records();
   const setMs = await spent(() => json('metric', 'set', 'd*', 'temperature', '--offset', '1'));
   await json('metric', 'add', 'd*', 'dew_point', '--formula', 'dew_point(temperature, humidity)');
-  const [firstMs, laterMs] = [await spent(round), await spent(round)];
+  await round();
   const { matches } = await json('profile', 'set', 'd', '--shadow', 'intervalMs=60000');
   const last = `d${devices - 1}`;
   const [{ metrics }, { state }] = [await json('device', 'show', last), await json('shadow', 'get', last)];
@@ -70,9 +69,6 @@ await runIn(tmpdir(), 'bench-profiles', async (folder) => {
     added('keys added to the KV store', after.keys - before.keys),
     added('documents added to the shared state', after.docs - before.docs),
     figureOf("the node's CPU to add the profile", setMs, 'CPU-ms'),
-    figureOf('a reading of each device, without a profile', plainMs, 'CPU-ms'),
-    figureOf('the first with the profile', firstMs, 'CPU-ms'),
-    figureOf('a later one', laterMs, 'CPU-ms'),
   ];
   tellFigures('profiles', figures, options.json);
 });
