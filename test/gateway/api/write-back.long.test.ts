@@ -258,6 +258,8 @@ const ROWS: Row[] = [
 
 /** Collections that have no record to write back, and why. */
 const EXEMPT = {
+  deployment: 'a rollout or a profile makes it',
+  secret: 'write-only',
   'device that is put away': 'a list of names, each of which is set by its path',
   'confirmed unit': "a list that follows from a device's metric setting with `all`",
   session: 'a credential',
