@@ -54,7 +54,7 @@ export interface Section<T = unknown> {
   /** Without it, pruning keeps the section's records. */
   remove?(record: T, call: Call): Promise<unknown>;
   /** Whether pruning keeps this record. */
-  isKept?(record: T, user: string): boolean;
+  isKept?(record: T, plan: Pick<Plan, 'user' | 'after'>): boolean;
   /** `path` is the place of a text in the record, such as `mail.password` or `onEnter.0`. */
   isSecret?(path: string, value: string): boolean;
   /** The file to which an export writes the text at `path`, if it belongs in one. */

@@ -3,7 +3,7 @@ import { LatticeError, otherSiteAdvice } from '../../core/base/errors/index.ts';
 import { matchesPattern, nearNames } from '../../core/history/index.ts';
 import type { Profile } from '../../core/operations/profiles.ts';
 import { factsOfListed } from '../../core/protocol/devices/listing.ts';
-import { type DeviceFacts, isProbe, type MetricSetting, matchesWhere } from '../../core/protocol/index.ts';
+import { type DeviceFacts, isMeshName, isProbe, type MetricSetting, matchesWhere } from '../../core/protocol/index.ts';
 import type { SilenceLimit } from '../../core/protocol/liveness/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
 import type { DeviceLimits, Presence } from '../devices/live-state/index.ts';
@@ -175,6 +175,8 @@ export function deviceDirectory(
     limitsOf,
     profiles: () => fleet.state.profiles.all,
     settingOf: (device, metric) => fleet.state.settings.latest(`${ownSite}/${device}`)?.settings.get(metric),
+    isAwaited: (device) =>
+      isMeshName(device) && entryIn(ownSite, device)?.lastSeenMs === undefined && warning([device], 'stored') === '',
     labels,
     entryIn,
     ofAllSites,
@@ -233,6 +235,8 @@ export interface DeviceDirectory {
   /** Also of a device that has not reported. */
   settingOf: (device: string, metric: string) => MetricSetting | undefined;
   profiles: () => readonly Profile[];
+  /** Whether a record may wait for a device of this name: it has not reported, and is not the former name of another. */
+  isAwaited: (device: string) => boolean;
   labels: LabelMirror;
   /**
    * Maps a device's present name to the name in its login and topics. Any other name is returned as it is. `site` defaults to this site.

@@ -214,7 +214,7 @@ export class TypedLimits {
     return state === 'unloaded' ? undefined : (record.unitsOf(user) ?? current.units ?? 'metric');
   }
 
-  /** The units in which the selected devices store a metric. Its name decides while none of them has it. */
+  /** The units in which the selected devices store a metric. While none of them has it, a profile or its name decides. */
   #unitsOf({ metric, device }: Reference, mayGuess = true): string[] {
     if (this.#options.unit) return [this.#options.unit];
     const having = (metric.startsWith('any ') ? [] : device === undefined ? this.#devices() : [device])

@@ -2,6 +2,7 @@
 export const BENCHMARKS: Record<string, string> = {
   accounts: 'CPU and bytes of adding and showing one device, among 500 and 50,000',
   aged: 'a site with years of readings, against InfluxDB, 0.4.0 and an empty site',
+  apply: 'CPU of `lattice apply` with 100 and 1,000 rules',
   broker: 'one broker under load, against Mosquitto',
   clock: "offsets between gateways' clocks",
   console: "load times of the console's pages",

@@ -42,7 +42,10 @@ Examples:
     .run(async (options) => (await load()).setSite(options));
   meshOptions(site.command('export'))
     .description('write the settings, rules, boards, users and other records as YAML, for `lattice apply`')
-    .argument('[folder]', 'gets site.yaml, its JSON Schema and the codecs (default: print only the YAML)')
+    .argument(
+      '[folder]',
+      'gets site.yaml, its JSON Schema and the codecs (default: print the YAML, with the codecs in it)',
+    )
     .details(`
 The export has no readings, state or secrets. Files of the same names in the folder are replaced. See docs/site-file.md.
 

@@ -1,5 +1,5 @@
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
+import { basename, dirname, join, relative, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import { decodeText, withoutFinalBlankLines } from '../../../core/base/bytes/index.ts';
 import { io } from '../../../core/base/command/io.ts';
@@ -158,21 +158,17 @@ export async function listWaiting(options: Options): Promise<number> {
   return printResult(options.json, all, all[0] ? waitingText(all) : 'No record waits for a device.');
 }
 
-export async function exportSite(options: Options, folder?: string): Promise<number> {
+export async function exportSite(options: Options, target?: string): Promise<number> {
   const result = await callSite(options, SITE_FILE.export);
   const { site, files, variables, schema } = result;
-  const yaml = stringify(site, { lineWidth: 0, aliasDuplicateObjects: false });
-  if (folder === undefined) {
-    if (Object.keys(files)[0] && !options.json)
-      io().stderr.write(
-        'Warning: To get the files that this names too, give a folder: `lattice site export FOLDER`.\n',
-      );
-    return printResult(options.json, result, yaml.trimEnd());
-  }
+  const style = { lineWidth: 0, aliasDuplicateObjects: false };
+  const inlined = (_: unknown, value: unknown): unknown => files[Object(value).fromFile] ?? value;
+  if (target === undefined) return printResult(options.json, result, stringify(site, inlined, style).trimEnd());
+  const [folder, file] = /\.ya?ml$/i.test(target) ? [dirname(target), basename(target)] : [target, FILE];
   const all = {
     ...files,
     [SCHEMA_FILE]: `${JSON.stringify(schema, undefined, 2)}\n`,
-    [FILE]: `# yaml-language-server: $schema=${SCHEMA_FILE}\n${yaml}`,
+    [file]: `# yaml-language-server: $schema=${SCHEMA_FILE}\n${stringify(site, style)}`,
   };
   const paths = Object.keys(all).map((name) => join(folder, name));
   if (paths.some((path) => relative(folder, path).startsWith('..')))

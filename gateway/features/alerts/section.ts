@@ -6,7 +6,8 @@ import { type Section, section } from '../../collections/index.ts';
 import { type Needs, TypedLimits } from '../../wiring/index.ts';
 import { decryptDestinations } from '../notifications/index.ts';
 import { ALERT_RULES, HEARTBEAT } from './collection.ts';
-import { hysteresisOf, isAboutDevices, type RuleRecord, ruleOf, selectedRefs, settingsOf } from './core/index.ts';
+import { hysteresisOf, isAboutDevices, type RuleRecord, selectedRefs, selectorOf, settingsOf } from './core/index.ts';
+import { conditionOf } from './core/rule.ts';
 import type { AlertService } from './service.ts';
 
 const recurring = alertSilenceRequestSchema.omit({ forMs: true, untilMs: true }).required({ between: true });
@@ -68,7 +69,7 @@ export const alertSections = (alerts: AlertService, site: Needs<'devices' | 'set
       return declaredOf({ ...typed, ...settingsOf(rule) });
     },
     refs(rule) {
-      const { condition, selector } = ruleOf({ ...rule, ...settingsOf({ ...rule, hysteresis: undefined }) } as never);
+      const [condition, selector] = [conditionOf(rule), selectorOf(rule)];
       const contacts = contactsOf(rule).map((contact) => ({ contact }));
       return [...(isAboutDevices(condition) ? selectedRefs(selector, condition) : []), ...contacts];
     },

@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { codeOf } from '../../../core/base/errors/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { AUTOMATIONS_MAX } from '../../../core/protocol/automations/automations.ts';
 import { type Plan, section } from '../../collections/index.ts';
@@ -58,8 +59,14 @@ export function automationsSection(
       return [...(threshold ? selectedRefs(rule, threshold) : []), ...named];
     },
     async write(rule, call, known) {
-      await call(AUTOMATIONS.add, { body: { ...rule, replace: true, storedUnits: true } });
-      if (known?.isPaused && !rule.isPaused) await call(AUTOMATIONS.resume, { params: { name: rule.name } });
+      const params = { name: rule.name };
+      await call(AUTOMATIONS.add, { body: { ...rule, replace: true, storedUnits: true } }).catch(async (error) => {
+        // Two automations can trade switches only if one gives up its own first. It is added again after the other has moved.
+        if (codeOf(error) === 'AUTOMATION_CONFLICT' && known && known.switch !== rule.switch)
+          await call(AUTOMATIONS.remove, { params });
+        throw error;
+      });
+      if (known?.isPaused && !rule.isPaused) await call(AUTOMATIONS.resume, { params });
     },
     remove: ({ name }, call) => call(AUTOMATIONS.remove, { params: { name } }),
     isSecret: (path, text) => /^on(Enter|Leave)\./.test(path) && /^\s*webhook\s/.test(text),

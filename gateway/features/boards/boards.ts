@@ -67,7 +67,7 @@ export interface BoardsOptions extends CollectionDeps {
      * name, which a rename does not change, and `merged` has the login names of the devices that were merged into it.
      */
     atSite(site: string, device: string): { ownName: string; removal: number; merged: string[] } | undefined;
-    nameOf(ownName: string): string;
+    isFormerName(device: string): boolean;
     isSimulated(device: string): boolean;
   };
 }
@@ -246,8 +246,7 @@ export class Boards {
     const account = item.site && devices.atSite(item.site, item.device);
     if (account) return { item, ownName: account.ownName, removal: account.removal, isSimulated: false };
     // A pin of a device that does not exist yet goes to the first that gets the name.
-    const successor = devices.nameOf(devices.ownName(item.device));
-    if (!item.site && successor === item.device) return this.#pinOf(item);
+    if (!item.site && !devices.isFormerName(item.device)) return this.#pinOf(item);
     throw new LatticeError('BOARD_INVALID', `There is no device named ${item.device}.`);
   }
 

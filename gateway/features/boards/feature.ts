@@ -28,7 +28,7 @@ export const boards = defineFeature({ name: 'boards', needs: NEEDS, start });
 
 function start(own: Given): Running {
   const { config, collections } = own;
-  const [{ directory }, { entry, ownName, nameOf }] = [own.authenticator, own.devices];
+  const [{ directory }, { entry, ownName }] = [own.authenticator, own.devices];
   const { assertAdmin } = adminAccess(config);
   const recordOf = (ownName: string) => {
     if (directory.isComplete) return directory.records.get(ownName);
@@ -36,7 +36,7 @@ function start(own: Given): Running {
   };
   const devices = {
     ownName,
-    nameOf,
+    isFormerName: (device: string) => own.devices.warning([device], 'stored') !== '',
     removalOf: (ownName: string) => recordOf(ownName)?.removedIssue ?? 0,
     atSite(site: string, device: string) {
       const item = own.connected()?.directory?.devices(site).get(device);

@@ -11,8 +11,8 @@ const FIELDS: [field: RegExp, names: RegExp][] = [
   [/^q$/, /\bdevice\s*!?=\s*['"]?([\w./-]{1,129})/g],
 ];
 const NAMES_MAX = 200;
-const STORED = /\/(data|device-metrics|metrics|rename|merge)\b/;
-const TAKES_IMPORTED = /\/(label|boards|notes|meters|prices)\b|^DELETE \/devices|\/device-selection\//;
+const STORED = /\/(data(?!\/report-mails)|device-metrics|metrics|rename|merge)\b/;
+const TAKES_IMPORTED = /\/(label|boards|notes|meters|prices|report-mails)\b|^DELETE \/devices|\/device-selection\//;
 /** Changes that have no effect on imported history. */
 const IGNORES_IMPORTED = /^P.*\/(alerts|automations|metrics\/add)\b/;
 const OWN = /^POST \/(devices\/:site\/:device(\/polling.*|\/install-line)?|inputs\/add)$/;

@@ -17,14 +17,14 @@ export async function checkMeter(
   mayWait = false,
 ): Promise<void> {
   const view = await siteViewOf(site);
-  const { metrics = {}, lastSeenMs } = view.device(device) ?? {};
+  const { metrics = {} } = view.device(device) ?? {};
   let isWaiting = false;
   if (typeof metrics[metric] !== 'number') {
     const stored = [...(await fieldsOf(view, device))].flatMap(([name, isNumber]) => (isNumber ? name : []));
     const hint = stored[0] ? `Its metrics include: ${stored.slice(0, 20).join(', ')}.` : site.devices.warning([device]);
     isWaiting = !stored.includes(metric);
     const isExpected =
-      (metrics[metric] ?? undefined) === undefined && (mayWait || (lastSeenMs === undefined && !stored[0]));
+      (metrics[metric] ?? undefined) === undefined && (mayWait || (site.devices.isAwaited(device) && !stored[0]));
     if (isWaiting && !isExpected) throw new LatticeError('USAGE', `${device} has no counter ${metric}. ${hint}`.trim());
   }
   const entry = view.device(device);

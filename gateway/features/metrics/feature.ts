@@ -55,6 +55,7 @@ function start(parts: Given): Running {
     imported: () => importedAmong(parts),
     storedMetric: (...name) => storedMetric({ site, store, clock: admin.clock }, ...name),
     namesLike: (device) => (devices.has(device) ? [] : [...devices.everyName().take(COMPARED_MAX)]),
+    isAwaited: devices.isAwaited,
     offlineGateways: () => inspector.offline,
   });
   const forget = (device: string, metric: string): void => {
@@ -78,6 +79,7 @@ function start(parts: Given): Running {
     metrics,
     device: devices.entry,
     hasLogin: devices.hasLogin,
+    isAwaited: devices.isAwaited,
     nowMs: () => clock.wallMs(),
     create: (name) =>
       state.noteMeta(site, name, deviceMetaSchema.parse({ name, manufacturer: 'Lattice', model: 'Virtual device' })),

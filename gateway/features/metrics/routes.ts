@@ -113,11 +113,11 @@ export function metricRoutes(
   );
   route(
     METRIC_SETTINGS.add,
-    ({ params, query, user, body: { storedUnits, ...body } }, request) => {
+    ({ params, query, user, body: { storedUnits, mayWait, ...body } }, request) => {
       metrics.assertRevision(deviceOf(params), body.metric, query.revision);
       const { limits, known } = limitsOf(deviceOf(params), body.metric, user, storedUnits);
       body.formula = limits.condition(body.formula, known.formula);
-      return formulas.add(deviceOf(params), body, (change) =>
+      return formulas.add(deviceOf(params), { ...body, mayWait }, (change) =>
         auditedRequest(parts, request, { ...params, ...(body as Act['details']) }, change),
       );
     },

@@ -4,7 +4,7 @@ import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import { referencesOf } from '../../../core/protocol/expression/index.ts';
 import { type MetricSetting, metricSettingSchema } from '../../../core/protocol/index.ts';
 import { sentIn } from '../../../core/protocol/units/assumed.ts';
-import { type Call, type Section, section } from '../../collections/index.ts';
+import { type Call, type Plan, type Section, section } from '../../collections/index.ts';
 import { type Needs, TypedLimits } from '../../wiring/index.ts';
 import { CONFIRMED_UNITS, type Confirmations, confirmationSchema } from './confirmations.ts';
 import type { SiteFormulas } from './site-formulas.ts';
@@ -35,6 +35,14 @@ function declaredOf(device: string, metric: string, { virtual = false, ...settin
   return { device, metric, ...setting, ...(isApart && { virtual }) };
 }
 
+/** A confirmed unit gives each device of its model such a setting, without which its readings would be in the wrong unit. */
+const isConfirmed = ({ metric, sentIn }: Partial<Declared>, plan: Pick<Plan, 'after'>): boolean =>
+  sentIn !== undefined &&
+  plan
+    .after('confirmedUnits')
+    .values()
+    .some((each) => each['metric'] === metric && each['sentIn'] === sentIn);
+
 export function metricSections(
   site: Needs<'collections' | 'devices' | 'settings' | 'state'>,
   { metrics, formulas, confirmations }: { metrics: SiteMetrics; formulas: SiteFormulas; confirmations: Confirmations },
@@ -62,7 +70,7 @@ export function metricSections(
   };
   const own = section({
     key: 'metrics',
-    follows: ['settings'],
+    follows: ['settings', 'confirmedUnits'],
     schema,
     idOf,
     read: () =>
@@ -73,6 +81,7 @@ export function metricSections(
       ),
     check({ device, metric: typedName, ...typed }, plan, known) {
       const [metric, given] = [metrics.nameOf(device, typedName), typed as MetricSetting];
+      if (known && isConfirmed(known, plan) && (typed.scale ?? typed.unit) === undefined) given.sentIn ??= known.sentIn;
       const limits = new TypedLimits(site, { devices: [device], unit: typed.unit, plan });
       for (const key of ['offset', 'min', 'max'] as const) {
         const [amount, role] = [typed[key], { subject: { metric }, weight: key === 'offset' ? 0 : 1 }];
@@ -99,8 +108,7 @@ export function metricSections(
     refs: (record) => (record.formula ? inputsOf(record) : [record]),
     write,
     remove: (known, call) => write({ device: known.device, metric: known.metric }, call, known),
-    // A confirmed unit gives each device of its model such a setting, without which the readings would be in the wrong unit.
-    isKept: ({ sentIn }) => sentIn !== undefined,
+    isKept: isConfirmed,
   });
   const confirmed = section({
     key: 'confirmedUnits',

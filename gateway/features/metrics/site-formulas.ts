@@ -30,6 +30,7 @@ export interface SiteFormulasOptions {
   metrics: SiteMetrics;
   device: (name: string) => DeviceEntry | undefined;
   hasLogin: (name: string) => boolean;
+  isAwaited: (name: string) => boolean;
   nowMs: () => number;
   /** Lists a virtual device before its first reading. */
   create: (device: string) => void;
@@ -158,7 +159,7 @@ export class SiteFormulas {
     for (const input of mayWait ? [] : inputs) {
       // `power@a-power@b` reads a device `a-power`, which is a slip rather than a device to wait for.
       const isSlip = /-/.test(deviceOf(input)) && expression.text.includes(`${deviceOf(input)}@`);
-      if (this.#options.device(deviceOf(input))?.lastSeenMs === undefined && !isSlip) continue;
+      if (this.#options.isAwaited(deviceOf(input)) && !isSlip) continue;
       try {
         metrics.view(deviceOf(input), input.metric);
       } catch (cause) {

@@ -20,6 +20,7 @@ import { sentIn } from '../../../core/protocol/units/assumed.ts';
 import { markedUnits } from '../../../core/protocol/units/index.ts';
 import { assertRevision, revisionOf } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { fieldsOf } from '../../devices/registry/quantity.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
 
 export interface SiteMetricsOptions {
@@ -38,6 +39,7 @@ export interface SiteMetricsOptions {
   offlineGateways?: () => string[];
   /** Some names among which to look for a device whose name is misspelled; none if it has a login. */
   namesLike?: (device: string) => string[];
+  isAwaited?: (device: string) => boolean;
 }
 
 export type Audit = <T>(change: () => Promise<T>) => Promise<T>;
@@ -108,8 +110,11 @@ export class SiteMetrics {
     const live = this.#options.device(device);
     const stored = live && metricsOf(live).includes(metric) ? undefined : await this.#withStored(device);
     const isImported = !live && stored !== undefined;
-    const isOpen = mayWait || (!stored && live?.lastSeenMs === undefined);
-    const view = isOpen ? this.#view(stored ?? this.#entryOrBlank(device), metric) : this.view(device, metric, stored);
+    const isSetting = Object.values(given).some((value) => value !== null);
+    const isOpen = mayWait || (!stored && isSetting && this.#options.isAwaited?.(device));
+    const view = isOpen
+      ? this.#view(stored ?? this.#entryOrBlank(device), metric)
+      : this.view(device, metric, stored ?? this.#ifSet(device));
     const change = this.#checked(view, given);
     if (
       isImported &&
@@ -208,6 +213,11 @@ export class SiteMetrics {
     return this.#options.device(device) ?? { ...blank, settings: set };
   }
 
+  /** An entry for a device that has not reported, if it has settings. */
+  #ifSet(device: string): DeviceEntry | undefined {
+    return [this.#entryOrBlank(device)].find((entry) => metricsOf(entry).length > 0);
+  }
+
   #entries(): DeviceEntry[] {
     const { site, devices } = this.#options;
     return devices()
@@ -241,7 +251,7 @@ export class SiteMetrics {
       settings,
       sinceMs,
       ...(!this.#options.device(entry.device) && { unit: settings.unit ?? metricOf(metric)?.symbol }),
-      ...(own(entry.metrics) === undefined && settings.formula === undefined && { isWaiting: true }),
+      ...(!fieldsOf(entry).includes(metric) && settings.formula === undefined && { isWaiting: true }),
       outOfRange: own(entry.outOfRange)?.count ?? 0,
       revision: revisionOf(settings),
     };

@@ -1,4 +1,4 @@
-import { invalidField, LatticeError } from '../../../core/base/errors/index.ts';
+import { invalidField, LatticeError, type Part, phrase } from '../../../core/base/errors/index.ts';
 import { keptUnit, NO_UNIT, pricesAround, withDefaults } from '../../../core/history/costs/prices.ts';
 import {
   hasRoleIn,
@@ -74,7 +74,10 @@ export async function checkedPrice(
   );
   // What a counter counts is not known until it reports, so the user's word is taken for it.
   const isUnknown = own && main?.isWaiting && !main.unit;
-  if (isUnknown && !given.per) refuse(`${main.id} has not reported, so name the unit that the amount buys.`);
+  if (isUnknown && !given.per)
+    refuse(
+      phrase`${main.id} has not reported, so --per must name the unit that the amount buys. ${site.devices.warning([own.device])}`,
+    );
   const units = quantity ? UNITS_OF[quantity] : isUnknown ? [given.per as string] : unitsFor(main?.unit ?? '');
   // A counter named like `water_l` has its unit only from that name, so its price is by default for each of its own units.
   const isPerOwnUnit = own && main?.isNamedUnit && (given.per ?? NO_UNIT) === NO_UNIT;
@@ -119,8 +122,8 @@ async function find(
   const [{ config, clock }, entry] = [site, site.devices.entry(device)];
   const value = entry?.metrics[metric];
   const isWaiting = typeof value !== 'number' && !(await isStoredNumber({ ...config, clock }, device, metric));
-  if (isWaiting && !((value ?? undefined) === undefined && (mayWait || entry?.lastSeenMs === undefined)))
-    refuse(`${device} has no ${noun} ${metric}.`);
+  if (isWaiting && !((value ?? undefined) === undefined && (mayWait || site.devices.isAwaited(device))))
+    refuse(`${device} has no ${noun} ${metric}. ${site.devices.warning([device])}`.trim());
   const setting = plannedSetting(site, device, metric);
   const facts = factsOf(metric, entry, setting);
   facts.unit ||= setting?.unit ?? facts.unit;
@@ -138,6 +141,6 @@ async function find(
   };
 }
 
-function refuse(reason: string): never {
+function refuse(reason: string | Part[]): never {
   throw new LatticeError('USAGE', reason);
 }

@@ -4,7 +4,6 @@ import { quotasOf } from '../../../core/net/http/index.ts';
 import { REPORTS, type ReportMail } from '../../../core/operations/reports.ts';
 import type { SavedSettings } from '../../../core/operations/settings.ts';
 import type { AlertContactRequest } from '../../../core/protocol/alerts/alert-rules.ts';
-import { isMeshName } from '../../../core/protocol/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { actorOf, auditLogOf, isRefusal, router, writeBack } from '../../api/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
@@ -111,14 +110,14 @@ function start(site: Given): Running {
 
 /** Whether an e-mail must wait for its device or metric to report. Throws if its record could not be made for another reason. */
 async function waits(site: Given, subject: ReportMail['subject'], mayWait = false): Promise<boolean> {
-  const { lastSeenMs, metrics = {} } = site.devices.entry(subject.device) ?? {};
+  const { metrics = {} } = site.devices.entry(subject.device) ?? {};
   const isAwaited =
-    lastSeenMs === undefined || (mayWait && !!subject.metric && !Object.hasOwn(metrics, subject.metric));
+    site.devices.isAwaited(subject.device) || (mayWait && !!subject.metric && !Object.hasOwn(metrics, subject.metric));
   try {
     await reportOf(site, subject);
     return false;
   } catch (error) {
-    if (isRefusal(error) && isAwaited && !subject.site && isMeshName(subject.device)) return true;
+    if (isRefusal(error) && isAwaited && !subject.site) return true;
     throw error;
   }
 }

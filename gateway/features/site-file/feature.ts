@@ -2,9 +2,10 @@ import type { FastifyInstance } from 'fastify';
 import { serial } from '../../../core/base/structures/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
 import { type Remark, SITE_FILE, type Waiting } from '../../../core/operations/site-file.ts';
-import { storedName } from '../../../core/protocol/index.ts';
+import { matchesPattern, storedName } from '../../../core/protocol/index.ts';
 import { adminAccess, auditedRequest, callAs, isRefusal, router } from '../../api/index.ts';
 import type { Call, Section } from '../../collections/index.ts';
+import { fieldsOf } from '../../devices/registry/quantity.ts';
 import { defineFeature, importedAmong, type Needs } from '../../wiring/index.ts';
 import { declaredIn, exported, idOf, jsonSchemaOf } from './forms.ts';
 import { planOf, type Records, reasonOf, type Step } from './plan.ts';
@@ -14,6 +15,8 @@ const WRITE_MS_MAX = 20_000;
 /** Similar names are looked up for this many waiting records, since each takes a look at the devices. */
 const HINTS_MAX = 50;
 const COMPARED_MAX = 2_000;
+/** Limits how many patterns are compared with every device, so that a large fleet does not stall the gateway. */
+const COMPARISONS_MAX = 2_000_000;
 
 const NEEDS = ['admin', 'authenticator', 'devices', 'features', 'settings'] as const;
 type Given = Needs<(typeof NEEDS)[number]>;
@@ -27,7 +30,7 @@ export const siteFile = defineFeature({
 
 function serve(app: FastifyInstance, site: Given): void {
   const route = router(app, adminAccess(site.config));
-  const sections = () => ordered(site.features.with('sections').flatMap((each) => each.sections));
+  const sections = () => site.features.with('sections').flatMap((each) => each.sections);
   const inTurn = serial();
   route(SITE_FILE.export, async (_, request) => {
     const all = exported(await read(sections(), callAs(request)));
@@ -42,9 +45,9 @@ function serve(app: FastifyInstance, site: Given): void {
     inTurn(async () => {
       const [call, { clock, devices }] = [callAs(request), site];
       const context = { call, user, renamed: (device: string) => devices.warning([device], 'stored') };
-      const { errors, warnings, steps, after } = await planOf(body, await read(sections(), call), context);
+      const { errors, warnings, steps, after } = await planOf(body, await read(ordered(sections()), call), context);
       const changes = steps.map(({ change }) => change);
-      const result = { errors, warnings, changes, waiting: await waitingIn(site, after), written: 0 };
+      const result = { errors, warnings, changes, waiting: errors[0] ? [] : await waitingIn(site, after), written: 0 };
       if (body.dryRun || errors.length > 0 || steps.length === 0) return result;
       const endMs = clock.monotonicMs() + WRITE_MS_MAX;
       const isOver = (): boolean => reply.raw.destroyed || clock.monotonicMs() > endMs;
@@ -99,26 +102,28 @@ async function write(steps: Step[], isOver: () => boolean): Promise<{ written: n
 async function waitingIn(site: Given, all: Records): Promise<Waiting[]> {
   const named = [...all].flatMap(([section, records]) =>
     Array.from(records, ([id, record]) => {
-      const refs = section.refs?.(record).filter(({ site, device }) => !site && device && !device.includes('*'));
+      const refs = section.refs?.(record).filter(({ site, device }) => !site && device && device !== '*');
       return { section: section.key, id, refs: (refs ?? []) as { device: string; metric?: string }[] };
     }),
   );
   const names = [...new Set(named.flatMap(({ refs }) => refs.map(({ device }) => device)))];
-  const imported = new Set(await importedAmong(site, names));
-  const entries = new Map(names.map((name) => [name, site.devices.entry(name)]));
-  const known = (): string[] => [...site.devices.everyName().take(COMPARED_MAX)];
+  const [reported, imported] = [site.devices.names(), new Set(await importedAmong(site, names))];
+  const patterns = names.filter((name) => name.includes('*')).slice(0, COMPARISONS_MAX / (reported.length + 1));
+  const unmatched = new Set(patterns.filter((pattern) => !reported.some((name) => matchesPattern(pattern, name))));
+  const known = [...site.devices.everyName().take(COMPARED_MAX)];
   let hints = HINTS_MAX;
+  const hintFor = (typed: string, names: string[]): string =>
+    hints-- > 0 && !names.includes(typed) ? nearNames(typed, names, false) : '';
   return named.flatMap(({ refs, ...record }) => {
-    const missing = new Map<string, () => string>();
-    for (const { device, metric } of refs.filter(({ device }) => !imported.has(device))) {
-      const { lastSeenMs, metrics = {} } = entries.get(device) ?? {};
-      if (lastSeenMs === undefined)
-        missing.set(device, () => (site.devices.has(device) ? '' : nearNames(device, known(), false)));
-      else if (metric !== undefined && !Object.hasOwn(metrics, storedName(metric, metrics)))
-        missing.set(`${device}:${metric}`, () => nearNames(metric, Object.keys(metrics)));
+    const missing = new Map<string, string>();
+    for (const { device, metric } of refs) {
+      if (device.includes('*') ? !unmatched.has(device) : imported.has(device)) continue;
+      const entry = site.devices.entry(device);
+      if (entry?.lastSeenMs === undefined) missing.getOrInsertComputed(device, () => hintFor(device, known));
+      else if (metric !== undefined && !fieldsOf(entry).includes(storedName(metric, fieldsOf(entry))))
+        missing.set(`${device}:${metric}`, hintFor(metric, fieldsOf(entry)));
     }
-    if (missing.size === 0) return [];
-    const hint = hints-- > 0 ? [...missing.values()].map((each) => each()).join('') : '';
-    return { ...record, waitsFor: [...missing.keys()], hint: hint.trim() || undefined };
+    const hint = [...missing.values()].join('').trim() || undefined;
+    return missing.size > 0 ? { ...record, waitsFor: [...missing.keys()], hint } : [];
   });
 }

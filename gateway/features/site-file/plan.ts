@@ -45,6 +45,7 @@ export async function planOf(request: Output<typeof SITE_FILE.apply, 'body'>, st
   const sections = [...stored.keys()];
   const after: Records = new Map(sections.map((each) => [each, new Map(stored.get(each))]));
   const sectionOf = (key: string): Section => sections.find((each) => each.key === key) as Section;
+  const recordsOf = <T>(key: string) => (after.get(sectionOf(key)) ?? new Map()) as Map<string, T>;
   const places = new Map(sections.map((each) => [each, new Map<string, Path>()]));
   const outline = fileSchema(sections, () => z.looseObject({}));
   if (parse(outline, site, []) === undefined) return { errors, warnings, steps, after: stored };
@@ -65,7 +66,9 @@ export async function planOf(request: Output<typeof SITE_FILE.apply, 'body'>, st
     }
     // A record that is invalid has no id, and must not pass for one that is missing.
     const isPruned = prune && !errors.some(({ path }) => path[0] === key);
-    const extra = [...known].filter(([id, record]) => !placed.has(id) && !section.isKept?.(record, user));
+    const extra = [...known].filter(
+      ([id, record]) => !placed.has(id) && !section.isKept?.(record, { user, after: recordsOf }),
+    );
     if (isPruned && section.remove && extra[0] && !(key in site))
       warnings.push({ path: [], message: `The file has no section ${key}, so that is not pruned.` });
     for (const [id, record] of isPruned && section.remove && key in site ? extra : []) {
@@ -87,7 +90,7 @@ export async function planOf(request: Output<typeof SITE_FILE.apply, 'body'>, st
       const [path, known] = [places.get(section)!.get(id), stored.get(section)!.get(id)];
       const plan: Plan = {
         ...given,
-        after: <T>(key: string) => (after.get(sectionOf(key)) ?? new Map()) as Map<string, T>,
+        after: recordsOf,
         warn: (message) => warnings.push({ path: path ?? [], message }),
       };
       try {

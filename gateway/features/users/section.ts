@@ -40,6 +40,7 @@ export const usersSection = (
     async check({ initialPassword, ...user }, plan, known) {
       const { username, role, scope } = user;
       const acl = validGrants(user.acl ?? {});
+      if (username === 'operator') throw new LatticeError('USAGE', 'Leave out the built-in user operator.');
       if (username === plan.user && (role !== 'operator' || acl.deny.length > 0))
         throw new LatticeError('REFUSED_FOR_SAFETY', `This would take away your own access, as ${username}.`);
       const granted = validPrefixes(user.acl?.prefixes ?? (known?.acl?.prefixes && []));
@@ -64,6 +65,6 @@ export const usersSection = (
     },
     remove: ({ username }, call) => call(USERS.remove, { params: { username } }),
     // Grafana and the site's own commands log in as `reader`.
-    isKept: ({ username }, user) => username === user || username === 'reader',
+    isKept: ({ username }, { user }) => username === user || username === 'reader',
     isSecret: (path) => path === 'initialPassword',
   });

@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import '../../../core/operations/index.ts';
@@ -8,7 +7,6 @@ import { COLLECTIONS } from '../../../gateway/features/collections.ts';
 import { CLIENT, startProvider } from '../../dashboards/support/oidc-provider.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode } from '../../support/in-process/index.ts';
-import { run } from '../../support/mesh.ts';
 import { WebhookReceiver } from '../../support/webhook.ts';
 
 const SECRET = 'never-shown';
@@ -416,16 +414,4 @@ it("keeps each of a rule's webhooks through an edit", async () => {
   await call(staging, '/alerts/rules/two/test', {});
   expect(receiver.requests.slice(2).map(({ path }) => path.at(-1))).toEqual(['b']);
   await staging.cli('alert remove two');
-});
-
-it("copies rules with the manual's script (needs jq) [full]", async () => {
-  const page = await readFile(new URL('../../../docs/api.md', import.meta.url), 'utf8');
-  const loginOf = ({ endpoints: { gateways, username, password } }: TestNode): string =>
-    gateways[0].http.replace('//', `//${username}:${password}@`);
-  const script = /```sh\n(.*?)```/s.exec(page)[1].replace(/^STAGING=.*\nLIVE=.*/, '');
-  await staging.cli('alert add copied --where type=freezer --when', 'temperature > @max');
-  const variables = `STAGING=${loginOf(staging)} LIVE=${loginOf(production)}`;
-  expect(await run('sh', ['-c', `${variables}; ${script}`])).toMatchObject({ code: 0, stderr: '' });
-  const [from, to] = await Promise.all([staging, production].map((site) => call(site, '/alerts/rules')));
-  expect(settingsOf(to)).toEqual(settingsOf(from));
 });

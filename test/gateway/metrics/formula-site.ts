@@ -60,6 +60,8 @@ export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwn
     state,
     metrics,
     device,
+    hasLogin: () => false,
+    isAwaited: (name) => device(name) === undefined,
     nowMs: () => time.nowMs,
     create: (name) => registry.noteAvailability('home', name, 'online'),
     forget: (removed) => tasks.forget(removed),

@@ -364,7 +364,7 @@ describe('rules', () => {
     [{ switch: undefined, onEnter: ['publish cmnd/plug/Power1 ON'] }, /fan already switches/],
     [{ switch: 'greenhouse', when: 'power@plug > 5' }, /loop.*other → fan → other/],
     [{ switch: 'greenhouse', when: 'relay == off' }, /loop/],
-    [{ switch: 'nobody' }, /No device named "nobody"/],
+    [{ switch: 'nobody', requireSensors: true }, /No device named "nobody"/],
     [{ switch: undefined }, /Give --switch/],
     [{ devices: [] }, /--device/],
     [{ when: 'silent' }, /compares metrics/],

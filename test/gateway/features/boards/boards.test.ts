@@ -34,7 +34,7 @@ async function open(...pinned: string[]) {
       const removal = removals.get(`${site}/${ownName}`) ?? 0;
       return { ownName, removal, merged: names.mergedWith(device, removal) };
     },
-    isKnown: (device: string) => device !== 'nobody',
+    isFormerName: (device: string) => device === 'nobody',
     isSimulated: (device: string) => simulated.has(device),
   };
   const directory = new AccountDirectory([{ username: 'ada', role: 'operator', passwordHash: '' }]);

@@ -1,11 +1,13 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { parse } from 'yaml';
+import { z } from 'zod';
 import { seededRandom } from '../../../../core/base/random/index.ts';
 import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import { BOARDS } from '../../../../core/operations/boards.ts';
 import { INPUTS } from '../../../../core/operations/inputs.ts';
+import { PROFILES } from '../../../../core/operations/profiles.ts';
 import { REPORTS } from '../../../../core/operations/reports.ts';
 import { SSO } from '../../../../core/operations/sso.ts';
 import { startProvider } from '../../../dashboards/support/oidc-provider.ts';
@@ -14,16 +16,16 @@ import { TestNode } from '../../../support/in-process/index.ts';
 import { lattice } from '../../../support/mesh.ts';
 import { SEED } from '../../../support/seed.ts';
 import { sweep } from '../../../support/tier.ts';
-import { auditLog, exportOf, report } from './site.ts';
+import { auditLog, exportOf, folderWith, report } from './site.ts';
 
-const HOOK = 'http://127.0.0.1:9/hidden';
+const HOOK = 'http://127.0.0.1:9/quince';
 const SECRETS = {
-  SITE_SERVICES_MAIL_PASSWORD: 'hidden-mail',
+  SITE_SERVICES_MAIL_PASSWORD: 'quince-mail',
   SITE_CONTACTS_ZED_DESTINATION_URL: `${HOOK}-zed`,
-  SITE_CONTACTS_ADAS_ADDRESS_TOPIC: 'lattice-hiddenhiddenhidden12',
+  SITE_CONTACTS_ADAS_ADDRESS_TOPIC: 'lattice-quincequincequince12',
   SITE_RULES_WARM_DESTINATIONS_0_URL: `${HOOK}-rule`,
   SITE_HEARTBEAT_URL: `${HOOK}-beat`,
-  SITE_SSO_CLIENTSECRET: 'hidden-sso',
+  SITE_SSO_CLIENTSECRET: 'quince-sso',
   SITE_AUTOMATIONS_FAN_ONENTER_0: `webhook ${HOOK}-fan`,
 };
 const CODEC = 'function decodeUplink({ bytes }) {\n  return { data: { level: bytes[0] } };\n}\n';
@@ -47,7 +49,9 @@ async function fill(node: TestNode, seed: number, issuer: string): Promise<void>
   await report(node, 'main', { energy: 100, sub_energy: 5 });
   await node.cli('pub stat/plug/POWER OFF');
   await node.cli(`device set bed --location Tunnel${some('--label Bed', '--attribute crop=kale')}`);
-  await node.cli(`user add ada --role ${pick('staff', 'reader')} --location Tunnel${some('--device bed*')}`);
+  await node.cli(
+    `user add ada --role ${pick('staff', 'reader')} --location Tunnel${some('--device bed*', '--prefix orchard/')}`,
+  );
   await node.cli(`user add bot${some('--role operator', '--publish bots/#')}`);
   const mail = { host: '127.0.0.1', port: 9, username: 'farm', password: SECRETS.SITE_SERVICES_MAIL_PASSWORD };
   await call(ALERTS.setServices, { mail, allowsStaff: pick(true, false) });
@@ -65,6 +69,12 @@ async function fill(node: TestNode, seed: number, issuer: string): Promise<void>
   await node.cli('metric add bed dew --formula', pick('dew_point(temperature, humidity)', 'temperature - 2'));
   await node.cli('metric add all twice --formula', 'dew@bed * 2');
   await node.cli('metric add main outside --formula', 'temperature@bed');
+  await call(PROFILES.set, {
+    name: 'hives',
+    devices: ['hive-*'],
+    metrics: { weight: { unit: 'kg', offset: pick(1, 2) } },
+  });
+  await node.cli('alert add light --device hive-* --when', 'weight < 20 kg');
   await node.cli('meter set main:energy grid');
   await node.cli('meter set main:sub_energy consumer');
   await node.cli(
@@ -104,7 +114,7 @@ async function fill(node: TestNode, seed: number, issuer: string): Promise<void>
   await call(SSO.set, {
     issuer,
     clientId: 'farm',
-    clientSecret: 'hidden-sso',
+    clientSecret: 'quince-sso',
     name: 'Farm',
     groupsClaim: 'groups',
     groups,
@@ -120,11 +130,11 @@ it.each(sweep([SEED], [SEED, SEED + 1, SEED + 2, SEED + 3]))(
     await fill(staging, seed, provider.issuer);
     const { folder, files, variables } = await exportOf(staging);
     const site = parse(files['site.yaml']!);
-    for (const key of 'settings inputs labels metrics users services contacts rules heartbeat automations boards prices meters sso monthlyEmails'.split(
+    for (const key of 'settings inputs labels profiles metrics users services contacts rules heartbeat automations boards prices meters sso monthlyEmails'.split(
       ' ',
     ))
       expect([site[key] ?? []].flat(), key).not.toEqual([]);
-    expect(Object.values(files).join()).not.toContain('hidden');
+    expect(Object.values(files).join()).not.toContain('quince');
     expect(files['site.yaml']).not.toMatch(/revision|createdBy|AtMs|sinceMs|\bid:|\bsilences/);
     expect(files[site.inputs.find(({ codec }) => codec).codec.fromFile]).toBe(CODEC);
     expect(variables.toSorted()).toEqual(Object.keys(SECRETS).sort());
@@ -139,12 +149,32 @@ it.each(sweep([SEED], [SEED, SEED + 1, SEED + 2, SEED + 3]))(
     expect((await exportOf(live)).files).toEqual(files);
     const log = await auditLog(live);
     expect(log).toMatch(/site\.apply.*alert\.add.*automation\.add/s);
-    expect(printed + log).not.toContain('hidden');
+    expect(printed + log).not.toContain('quince');
     expect(await live.json('apply --prune', folder)).toMatchObject({ changes: [], written: 0 });
     expect(await auditLog(live)).toBe(log);
     // The first contact is the site's, although its name sorts last.
     expect((await live.json('site show')).settings.notify).toBe('zed');
-    expect(JSON.parse(readFileSync(`${folder}/site.schema.json`, 'utf8')).properties).toHaveProperty('rules');
+    const schema = z.fromJSONSchema(JSON.parse(files['site.schema.json']!));
+    expect(schema.safeParse(site).error).toBeUndefined();
+    expect(schema.safeParse({ rules: [{ name: 'a', whenn: 'silent' }] }).success).toBe(false);
   },
   240_000,
 );
+
+it("starts a site from the manual's example, and keeps it running once the file is broken", async () => {
+  const node = await TestNode.prepare();
+  onTestFinished(() => node.destroy());
+  const page = readFileSync(new URL('../../../../docs/site-file.md', import.meta.url), 'utf8');
+  const example = /```yaml.*?\n(.*?)```/s.exec(page)![1]!.replace('codecs/', '');
+  const folder = folderWith(node, { 'site.yaml': example, 'tank.js': CODEC });
+  vi.stubEnv('OPS_WEBHOOK', HOOK);
+  vi.stubEnv('ADA_PASSWORD', 'a long first password');
+  await node.up('--apply', folder);
+  expect(await node.json('apply --dry-run', folder)).toMatchObject({ changes: [] });
+
+  await node.interrupt();
+  writeFileSync(`${folder}/site.yaml`, example.replace('[ops]', '[opps]'));
+  await node.up('--apply', folder);
+  expect(node.stderr).toContain(/site\.yaml:\d+: .*/.exec(page)![0]);
+  expect((await node.json('alert list')).rules).toMatchObject([{ name: 'frost', contacts: ['ops'] }]);
+}, 120_000);

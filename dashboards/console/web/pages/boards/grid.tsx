@@ -49,7 +49,7 @@ export function BoardGrid({ view, loadDays, controls, isReadOnly = false }: Boar
       return (
         <div class="card" data-stale>
           <Empty title={describeItem(item)}>
-            {isRemoved ? 'This device was removed.' : (fault ?? 'This device is unknown.')}
+            {isRemoved ? 'This device was removed.' : (fault ?? 'Waiting for its first reading.')}
           </Empty>
         </div>
       );
