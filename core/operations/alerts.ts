@@ -60,7 +60,7 @@ const preview = z.object({
   toMs: z.number(),
   sensors: z.int().describe('The devices that the rule reads.'),
   firings: z.number(),
-  alarms: z.array(previewAlarm).describe('The last 200 firings, oldest first.'),
+  alarms: z.array(previewAlarm).describe('The last 1,000 firings, oldest first.'),
   messages: z.int().describe('The alarms and all-clears that one person would have got, after grouping.'),
   reminders: z.int().describe('The further messages, if nobody had acknowledged an alarm.'),
   isFiring: z.boolean(),

@@ -75,7 +75,7 @@ export function orderMetrics(row: Metrics): OrderedMetric[] {
   });
   // Shorter names first, so that a total precedes its phases, and `relay_2` precedes `relay_10`.
   ranked.sort((a, b) => a.rank - b.rank || a.metric.length - b.metric.length || (a.metric < b.metric ? -1 : 1));
-  const firstRank = ranked[0]?.rank ?? 0;
+  const firstRank = ranked.find(({ kind }) => kind !== 'event')?.rank ?? 0;
   const mainRankEnd = [DETAIL_RANK, DIAGNOSTIC_RANK].find((end) => firstRank < end) ?? Number.POSITIVE_INFINITY;
   const mainCount = MAIN_MAX + Math.max(0, ranked.filter(({ rank }) => rank < 0).length - 1);
   return ranked.map(({ metric, kind, rank }, index) => ({

@@ -24,7 +24,7 @@ import { sensorOf } from '../no-data/no-data.ts';
 import { type Directory, placeOf } from '../state/directory.ts';
 import { isActive } from '../views/views.ts';
 
-const ALARMS_MAX = 200;
+const ALARMS_MAX = 1_000;
 
 export interface TrialOptions {
   rule: Rule;
