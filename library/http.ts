@@ -5,12 +5,13 @@ import { certificateError, type DeviceTls, readDeviceTls, tlsOptions } from '../
 import { urlForLogin } from '../core/net/http/plaintext.ts';
 import { httpStream, transportOf } from '../core/net/http/request.ts';
 import { tlsUrl } from '../core/net/index.ts';
+import { EXPORT } from '../core/operations/export.ts';
 import { invalid } from './options.ts';
 import type { ApiLogin } from './types.ts';
 
 const CONNECT_TIMEOUT_MS = 5_000;
-/** A store may work this long between two parts of a response. It applies to an export; other requests have a time limit. */
-const IDLE_TIMEOUT_MS = 600_000;
+/** A store may work this long between two parts of an export. Other requests have time limits of their own. */
+const EXPORT_IDLE_MS = 120_000;
 /** Well below the gateway's own limit, so that no request is sent on a connection that the gateway is closing. */
 const KEEP_ALIVE_MS = 4_000;
 
@@ -45,7 +46,7 @@ function fetchWith(tls: DeviceTls): Fetch {
       agent,
       timeout: CONNECT_TIMEOUT_MS,
       prepare: (sent) =>
-        sent.setTimeout(IDLE_TIMEOUT_MS, () => {
+        sent.setTimeout(url.pathname.endsWith(EXPORT.readings.path) ? EXPORT_IDLE_MS : 0, () => {
           const code = sent.socket?.connecting ? 'UND_ERR_CONNECT_TIMEOUT' : 'ETIMEDOUT';
           sent.destroy(Object.assign(new Error('timed out'), { code }));
         }),

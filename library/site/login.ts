@@ -66,8 +66,9 @@ function saved(context: string, dataDir?: string): ApiLogin {
     return { apiUrls, username: site.username, password: site.password, ca: needsCa ? site.ca : undefined };
   } catch (cause) {
     if (dataDir !== undefined || (cause as LatticeError).code !== 'UNREACHABLE') throw cause;
-    const remedy =
+    // Node.js prints an uncaught error's message, but not its remedy.
+    const advice =
       'Set LATTICE_LOGIN to a file from `lattice user add NAME --all-urls --json`, or run `lattice login URL`.';
-    throw new LatticeError('CONFIG_INVALID', `No login was given. ${messageOf(cause)}`, { cause, remedy });
+    throw invalid(`No login was given. ${messageOf(cause)} ${advice}`);
   }
 }
