@@ -1,6 +1,7 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connectAsync } from 'mqtt';
 import { eventually } from '../../cli/clients/eventually.ts';
 import { MINUTE_MS, systemClock } from '../../core/base/time/index.ts';
@@ -28,6 +29,7 @@ Exit code 1 when a goal is missed, 2 when it cannot run.
   --help        this text`;
 
 const RATIO_MAX = 1.5;
+const [IDLE_MS, IDLE_CPU_MS] = [3_000, 150];
 const PAST_MINUTES = 66;
 const READINGS_PER_ROUND = 6;
 const WAIT = [10 * MINUTE_MS, 500] as const;
@@ -67,7 +69,7 @@ await runIn(tmpdir(), 'bench-windows', async (folder) => {
   tellFigures('windows', figures, options.json);
 });
 
-/** A site with an hour of readings and a rule. The last device breaks the rule, so its alarm shows that every window is filled. */
+/** A site with an hour of readings and a rule. The last device breaks the rule, so its alarm shows that the rule works. */
 async function siteWith(when: string, folder: string, cleanup: AsyncDisposableStack) {
   const site = await startSite(mkdtempSync(join(folder, 'site-')), {});
   cleanup.defer(() => site.stop());
@@ -119,5 +121,7 @@ async function siteWith(when: string, folder: string, cleanup: AsyncDisposableSt
     WAIT[0],
     3_000,
   );
+  // Windows are filled in no fixed order, so only an idle node has filled them all.
+  for (let lastMs = -Infinity; cpuMs(pid) - lastMs > IDLE_CPU_MS; await sleep(IDLE_MS)) lastMs = cpuMs(pid);
   return { pid, report, drained, startMs: cpuMs(pid) - beforeMs };
 }
