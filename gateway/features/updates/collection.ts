@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { artifactNameSchema, artifactVersionSchema } from '../../../core/device/artifacts/index.ts';
-import { wavesSchema } from '../../../core/operations/updates.ts';
+import { ROLLOUT_DEFAULTS, wavesSchema } from '../../../core/operations/updates.ts';
 import { selects } from '../../../core/protocol/devices/selector.ts';
 import { type DeviceFacts, matchesPattern } from '../../../core/protocol/index.ts';
 import type { Declaration } from '../../collections/index.ts';
@@ -32,12 +32,29 @@ export const DEPLOYMENT_RECORDS: Declaration<Deployment> = {
   name: 'deployment',
   prefix: 'lattice/deployments/',
   schema,
+  // A pattern is a standing order, so a deployment depends only on the devices that it names.
+  refs: ({ id: part, selector }) =>
+    selector.devices.filter((device) => !device.includes('*')).map((device) => ({ device, part })),
+  example: ({ device }) => ({
+    id: 'example',
+    order: 1,
+    name: '_app.fan',
+    version: 1,
+    digest: 'sha256:0',
+    selector: { devices: [device], exclude: [], locations: [] },
+    first: [],
+    pace: ROLLOUT_DEFAULTS,
+    by: 'ann',
+    isProven: false,
+    isHalted: false,
+  }),
   moved(record, change) {
     const { kind, from, to, site, isMerge } = change;
     if (site !== undefined) return record;
     if (kind === 'location') return { ...record, selector: movedLocations(record.selector, change) };
     const first = record.first.map((name) => (name === from ? to : name));
-    return { ...record, first, selector: movedSelector(record.selector, from, to, isMerge) };
+    const selector = movedSelector(record.selector, from, to, isMerge);
+    return { ...record, first, selector: { ...selector, devices: [...new Set(selector.devices)] } };
   },
 };
 

@@ -67,6 +67,7 @@ const digestOf = ({ label, root }: Manifest): string => (label?.startsWith('sha2
 /** The releases with this content, the newest first. */
 const releasesOf = (all: Artifact[], { name, digest }: Pick<Deployment, 'name' | 'digest'>): Artifact[] =>
   all.filter(({ manifest }) => manifest.name === name && digestOf(manifest) === digest).reverse();
+const hasRelease = (all: Artifact[], one: Deployment): boolean => releasesOf(all, one).length > 0;
 const isAmong = (releases: Artifact[], version: number | undefined): boolean =>
   releases.some(({ manifest }) => manifest.version === version);
 
@@ -110,7 +111,8 @@ export class Deployments {
 
   async list(): Promise<DeploymentView[]> {
     const [all, releases] = [await this.#all(), await this.#options.artifacts.list()];
-    const byWinner = Map.groupBy(await this.#pis(all, await this.#profiles()), ({ deployments }) => deployments[0]);
+    const active = all.filter((one) => hasRelease(releases, one));
+    const byWinner = Map.groupBy(await this.#pis(active, await this.#profiles()), ({ deployments }) => deployments[0]);
     return all.map((one) => {
       const [{ id, version, profile, selector, isHalted, by }, pis = []] = [one, byWinner.get(one)];
       const own = releasesOf(releases, one);
@@ -201,7 +203,8 @@ export class Deployments {
       all.unshift(await records.change(record.id, undefined, () => record));
     }
     const isKept = (one: Deployment): boolean =>
-      releasesOf(releases, one).length > 0 &&
+      // Removing the release is one way to end a halt. Any other deployment waits for its release to be uploaded again.
+      (hasRelease(releases, one) || !one.isHalted) &&
       (one.profile === undefined || profiles.some(({ profile }) => profile === one.profile)) &&
       !all.some((later) => supersedes(later, one));
     for (const one of all) {
@@ -211,7 +214,7 @@ export class Deployments {
         known && isKept(one) ? { ...known, isProven, isHalted } : undefined,
       );
     }
-    return all.filter(isKept);
+    return all.filter((one) => isKept(one) && hasRelease(releases, one));
   }
 
   async #follow({ id, name, pace, by, isProven }: Deployment, pis: Pi[], newest: Artifact): Promise<void> {
