@@ -220,6 +220,10 @@ export class Site {
     registry.noteInput('home', device, this.devices.get(device)?.input, undefined);
     registry.noteBatch(batch, 0, 1);
     this.#freshness.set(device, freshnessOf(registry.find('home', device)!, this.#saved(device)));
+    // These windows have no store to fill them, so they must be open before their first reading.
+    for (const { condition } of service.engine.mirror.rules.values())
+      for (const input of condition.kind === 'threshold' ? condition.inputs : [])
+        if (input.window) latest.windows?.read(device, input.metric, input);
     latest.note(batch, 0);
     service.engine.watcher.noteEvents(batch, 0, 1);
     service.engine.excursions.note(batch, 0, 1);
