@@ -22,7 +22,8 @@ import {
 } from '../../metrics/index.ts';
 import { type Audit, checkUnit, refuse, type SiteMetrics } from './site-metrics.ts';
 
-export const FORMULAS_MAX = { device: 32, site: 1_000 };
+export const MINUS_HINT = 'Put spaces around a minus, and backquotes around a metric name with a hyphen.';
+const FORMULAS_MAX = { device: 32, site: 1_000 };
 
 export interface SiteFormulasOptions {
   site: string;
@@ -98,6 +99,9 @@ export class SiteFormulas {
     const raw = this.#resultOf(added);
     const awaited = formula.inputs.find((input) => this.#isAwaited(input));
     if (awaited) changed.warnings.push(metrics.waitText(deviceOf(awaited), awaited.metric));
+    // `temperature@out-5` reads a device `out-5`.
+    const stem = awaited && /^(.+)-[^-]+$/.exec(deviceOf(awaited))?.[1];
+    if (stem && this.#options.device(stem)) changed.warnings.push(MINUS_HINT);
     return { ...changed, ...this.explain({ ...changed, value: corrected(added, raw) ?? null, raw: raw ?? null }) };
   }
 
@@ -164,8 +168,7 @@ export class SiteFormulas {
         metrics.view(deviceOf(input), input.metric);
       } catch (cause) {
         if (!(cause instanceof LatticeError) || !/\S-\S/.test(expression.text)) throw cause;
-        const hint = 'Put spaces around a minus, and backquotes around a metric name with a hyphen.';
-        throw new LatticeError(cause.code, `${cause.message} ${hint}`);
+        throw new LatticeError(cause.code, `${cause.message} ${MINUS_HINT}`);
       }
     }
     const isFull =

@@ -33,6 +33,7 @@ export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwn
   };
   const devices = () => [...registry.entries()];
   const metrics = new SiteMetrics({
+    namesLike: () => ['in', 'out'],
     site: 'home',
     settings,
     device,

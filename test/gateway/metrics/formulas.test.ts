@@ -179,15 +179,23 @@ describe('a formula', () => {
     expect(all).toEqual(['home/in temperature - temperature@yard', 'home/yard 2 * temperature@yard']);
   });
 
+  test.each([
+    ['in', 'temperature@outt', /waits until outt has reported. Did you mean out\?/],
+    ['inn', 'temperature', /waits until inn has reported. Did you mean in\?/],
+    ['in', 'temperature@out-5', /spaces around a minus/],
+  ])('of %s that reads %s waits, with a warning', async (name, formula, warning) => {
+    const { add } = await site();
+    const added = await add(name, 'x', formula);
+    expect(added).toMatchObject({ value: null, isWaiting: true });
+    expect(added.warnings.join(' ')).toMatch(warning);
+  });
+
   test('is refused with the cause', async () => {
     const { add, remove } = await site();
     await add('in', 'a', 'temperature');
     await add('out', 'b', 'a@in');
     const refusals: [device: string, metric: string, formula: string, reason: RegExp][] = [
       ['in', 'x', 'temprature + 1', /Did you mean temperature\?/],
-      ['in', 'x', 'temperature@outt', /Did you mean out\?/],
-      ['inn', 'x', 'temperature', /Did you mean in\?/],
-      ['in', 'x', 'temperature@out-5', /spaces around a minus/],
       ['inn', 'x', '1', /must read other devices/],
       ['in', 'x', '1 +', /\^/],
       ['in', 'x', 'a > 1 ? "hot" : 0', /must give a number/],
