@@ -22,8 +22,8 @@ import {
 } from '../../metrics/index.ts';
 import { type Audit, checkUnit, refuse, type SiteMetrics } from './site-metrics.ts';
 
-export const MINUS_HINT = 'Put spaces around a minus, and backquotes around a metric name with a hyphen.';
-const FORMULAS_MAX = { device: 32, site: 1_000 };
+const MINUS_HINT = 'Put spaces around a minus, and backquotes around a metric name with a hyphen.';
+export const FORMULAS_MAX = { device: 32, site: 1_000 };
 
 export interface SiteFormulasOptions {
   site: string;
