@@ -11,6 +11,7 @@ import {
   filterCovers,
   isStreamTopic,
   isVia,
+  MISSED_TOPIC,
   originalTopic,
   parseShareFilter,
   REMOTE_BRIDGE,
@@ -132,6 +133,8 @@ export class Permissions {
 
   /** A filter is granted if it can match a readable topic. */
   maySubscribe(filter: string): boolean {
+    // Nothing is routed on this topic: a session gets only the notices about itself.
+    if (filter === MISSED_TOPIC) return true;
     if (this.scopeRefusalOf(filter) !== undefined) return false;
     if (filter.startsWith('$shard/')) return this.#mayUseShard(filter);
     if (filter.startsWith('$share/')) return this.#mayShare(filter);

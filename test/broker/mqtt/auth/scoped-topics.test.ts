@@ -19,7 +19,7 @@ const kinds = (list: string): string[] => list.split(' ').map((kind) => `mesh/v1
  * inputs of the device's formulas are in scope too, as these messages include formula results. `refuse`: never.
  */
 const RULES = {
-  open: ['$SYS/lattice/brokers', 'homeassistant/status'],
+  open: ['$SYS/lattice/brokers', '$SYS/lattice/missed', 'homeassistant/status'],
   device: kinds('state backfill availability meta gap removed'),
   computed: [
     ...kinds('decoded alert'),

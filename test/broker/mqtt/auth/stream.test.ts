@@ -44,6 +44,14 @@ it.each<[Role, Partial<Grants>, string, boolean]>([
   expect(permissions.maySubscribe('$share/g/$readings/home/+')).toBe(mayShare);
 });
 
+it('lets a client with only the stream subscribe to the notices of missed readings', () => {
+  const permissions = permissionsOf('client', { subscribe: ['$readings/#'] });
+  expect(['$SYS/lattice/missed', '$SYS/lattice/#'].map((each) => permissions.maySubscribe(each))).toEqual([
+    true,
+    false,
+  ]);
+});
+
 /** Reads b, renamed to c: as a Lattice device, and as one of other firmware. */
 it.each<[Role, Partial<Grants>, string]>([
   ['reader', {}, 'yy'],
