@@ -32,6 +32,12 @@ const eventSchema = z
       above: z.number().optional(),
       below: z.number().optional(),
     }),
+    z.object({
+      type: z.literal('removed'),
+      message,
+      devices: z.array(z.string()).describe('Names, or * for any. Other readings of the range may remain.'),
+      ...range,
+    }),
     z.object({ type: z.literal('renamed'), message, from: z.string(), to: z.string() }),
     z.object({ type: z.literal(['damaged', 'reset']), message }),
   ])

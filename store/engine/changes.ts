@@ -31,7 +31,8 @@ export function listChanges(
   history: WriteHistory,
   readings: Measurement | undefined,
   { cursors, fromKey, limit }: Request<'list'>,
-): Omit<ChangeList, 'keptFromMs'> {
+  keptFromMs: number,
+): ChangeList {
   const cursor = cursorIn(history, cursors);
   const changes = cursor === undefined ? new Map([[EVERY_SERIES, [ALL_TIME]]]) : history.since(cursor);
   const shared = changes.get(EVERY_SERIES) ?? [];
@@ -46,6 +47,8 @@ export function listChanges(
     stamp: history.stamp,
     isKnown: cursor !== undefined,
     sinceMs: cursor === undefined ? undefined : history.firstMsSince(cursor),
+    keptFromMs: Math.max(keptFromMs, history.cutoffSince(cursor ?? history.stamp)),
+    removed: [...history.removedSince(cursor ?? history.stamp)],
     shared,
     series: [...keys]
       .sort(compareBytes)
@@ -59,7 +62,7 @@ export function readChanges(
   readings: Measurement | undefined,
   { cursors, until, series: asked }: Request<'read'>,
 ): ChangePage {
-  const page: ChangePage = { series: [], isDamaged: false };
+  const page: ChangePage = { series: [], damaged: [] };
   if (readings === undefined) return page;
   const cursor = cursorIn(history, cursors);
   const changes = cursor === undefined ? undefined : history.since(cursor);
@@ -102,7 +105,7 @@ export function readChanges(
         }
         if (page.next) break;
       }
-      page.isDamaged ||= Boolean(readings.warnings?.(range, [series]).length);
+      if (page.damaged.at(-1) !== key && readings.warnings?.(range, [series]).length) page.damaged.push(key);
       if (page.next) return page;
     }
   }

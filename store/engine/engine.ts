@@ -302,7 +302,7 @@ export class ColumnarEngine implements Engine {
     if (action === 'read') return readChanges(history, readings, request);
     const policy = findPolicy(record, undefined);
     const keptFromMs = policy ? Number(this.#view.nowNs(policy) / 1_000_000n) - keepMsOf(policy) : ALL_TIME[0];
-    const list = { ...listChanges(history, readings, request), keptFromMs: Math.max(ALL_TIME[0], keptFromMs) };
+    const list = listChanges(history, readings, request, Math.max(ALL_TIME[0], keptFromMs));
     // A crash must not take back the writes that the cursor covers, since other writes could then get their stamps.
     await Promise.allSettled([...points.frozen, points.active].flatMap(({ appends }) => [...appends]));
     return list;

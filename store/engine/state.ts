@@ -9,7 +9,7 @@ import {
 } from './catalogue/index.ts';
 import { toEraTime, toTimeNs } from './era.ts';
 import { countIdleSeries } from './expired-series.ts';
-import { hasRollups, isMinutes, noteExpired, readingsBehind } from './horizon.ts';
+import { hasRollups, horizonMs, isMinutes, noteExpired, readingsBehind } from './horizon.ts';
 import {
   type IngestContext,
   type IngestLimits,
@@ -145,6 +145,10 @@ export class StoreState {
     this.#invalidateRollups(database, change);
     const retentionBefore = retentionOf(database);
     const policiesBefore = rollupPolicies(database);
+    const { history } = database.watches;
+    const raw = history && change.type.endsWith('Policy') ? findPolicy(database, undefined) : undefined;
+    const keptFromMs = raw?.durationNs ? horizonMs(raw, Number.POSITIVE_INFINITY) : undefined;
+    if (keptFromMs !== undefined) history?.noteCutoff(keptFromMs);
     switch (change.type) {
       case 'rolledUp':
         database.backlog.restore(change.backlog);
@@ -196,6 +200,7 @@ export class StoreState {
         break;
       }
     }
+    if (raw && raw !== findPolicy(database, undefined)) history?.noteRemoval(undefined, ALL_TIME);
     if (retentionOf(database) !== retentionBefore) database.watches.invalidate();
     if (rollupPolicies(database) === policiesBefore) return;
     database.backlog.add([ALL_TIME]);

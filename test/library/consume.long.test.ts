@@ -113,6 +113,36 @@ describe('a consumer on one node', () => {
     await eventually(() => expect(Promise.race([own.done, site.clock.advance(1_000)])).rejects.toThrow('no consumer'));
   });
 
+  it('starts over when its selector changes, and says when a rename takes a device away', async () => {
+    await imported('pen1', 1);
+    await imported('pen2', 2);
+    const narrow = await follow(node, 'pens', { where: 'name=pen1' });
+    await narrow.has(1);
+    await narrow.stop();
+    const wide = await follow(node, 'pens', { where: 'name=pen*' });
+    await wide.has(2);
+    expect(wide.readings().map(({ device }) => device)).toEqual(['pen1', 'pen2']);
+    await publish(node, 'pen2', { weight: 3 });
+    await wide.has(3);
+    await node.cli('device rename pen2 stable');
+    await eventually(() =>
+      expect(wide.events()).toMatchObject([{ type: 'reset' }, { type: 'removed', devices: ['pen2'] }]),
+    );
+  });
+
+  it('gets the readings of a device that enters its scope while it waits', async () => {
+    const { username, password } = await node.json('user add olga --role reader --location Orchard');
+    for (const device of ['tree1', 'tree2']) await node.cli('device add', device);
+    await imported('tree1', 1);
+    await node.cli('device set tree1 --location Orchard');
+    const own = await follow(node, 'olgas', {}, { username, password });
+    await own.has(1);
+    await node.cli('device set tree2 --location Orchard');
+    await imported('tree2', 2);
+    await own.has(2);
+    expect(own.readings().map(({ device }) => device)).toEqual(['tree1', 'tree2']);
+  });
+
   it('says what is wrong with a request', async () => {
     const cases = [
       ['a b', {}, /letters/],

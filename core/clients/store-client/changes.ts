@@ -31,6 +31,8 @@ export interface ChangeList {
   sinceMs?: number | undefined;
   /** The retention cutoff. */
   keptFromMs: number;
+  /** Includes every DELETE and DROP after the cursor. An empty key stands for all series. */
+  removed: [key: string, spans: Span[]][];
   /** The times that may have changed in every series. */
   shared: Span[];
   /** Series keys in byte order, each with the further times that may have changed. */
@@ -45,5 +47,6 @@ export interface ChangePage {
   series: { key: string; fields: string[]; rows: ChangedRow[]; old: ChangedRow[] }[];
   /** Where the next page starts; absent if all was read. */
   next?: [key: string, timeMs: number] | undefined;
-  isDamaged: boolean;
+  /** The keys of the series of which this store has lost requested rows. */
+  damaged: string[];
 }

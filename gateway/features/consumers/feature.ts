@@ -1,16 +1,16 @@
+import { hash } from 'node:crypto';
 import type { FastifyRequest } from 'fastify';
 import { seesSite } from '../../../core/auth/index.ts';
 import { LatticeError, phrase } from '../../../core/base/errors/index.ts';
 import type { ChangedRow, ChangeList } from '../../../core/clients/store-client/index.ts';
 import { ALL_TIME, timeMsOf } from '../../../core/history/index.ts';
-import { parseSeriesKey, type SeriesKey } from '../../../core/inputs/line-protocol/index.ts';
-import { CONSUMERS, type ConsumerBatch, type ConsumerEvent } from '../../../core/operations/consumers.ts';
-import { matchesWhere } from '../../../core/protocol/devices/selector.ts';
+import { CONSUMERS, type ConsumerEvent } from '../../../core/operations/consumers.ts';
+import { matchesWhere, parseTerm } from '../../../core/protocol/devices/selector.ts';
 import { matchesPattern } from '../../../core/protocol/index.ts';
 import { actorOf, type Route, router } from '../../api/index.ts';
 import type { Edit } from '../../edits/index.ts';
 import { defineFeature, type Needs } from '../../wiring/index.ts';
-import { CONSUMER_RECORDS, decodePosition, encodePosition } from './position.ts';
+import { CONSUMER_RECORDS, decodePosition, encodePosition, namesOf } from './position.ts';
 import { Readers } from './readers.ts';
 import type { Block } from './round.ts';
 
@@ -93,7 +93,6 @@ function serve(route: Route, site: Given, readers: Readers): void {
   route(CONSUMERS.read, async ({ params: { name }, body: { position: given, where }, sees }, request) => {
     usable(request, name, (await records.get(name, LOCAL)) ?? (await records.get(name)));
     const position = decodePosition(given);
-    if (where?.length) await devices.labels.load();
     const scope = request.identity?.scope;
     const wants = (of: string, device: string): boolean =>
       of === config.site
@@ -101,6 +100,26 @@ function serve(route: Route, site: Given, readers: Readers): void {
         : (!scope || (seesSite(scope, of, config.site) && site.connected()?.has(of) === true)) &&
           matchesWhere(where, device);
     const isFiltered = Boolean(scope || where?.length);
+
+    const reader = Object.assign(readers.of(name), { wants });
+    // With missing or outdated labels, a round would pass over wanted readings. `sees` has the new ones from the next request on.
+    const needsLabels = scope?.locations.length || where?.some((term) => parseTerm(term)?.key !== 'name');
+    if (needsLabels && !reader.hasLabels) {
+      await devices.labels.catchUp();
+      reader.hasLabels = true;
+      return { series: [], events: [], position: given };
+    }
+
+    const filter = isFiltered
+      ? hash('sha256', JSON.stringify([scope, where?.toSorted() ?? []])).slice(0, 12)
+      : undefined;
+    // The cursors have passed the readings that the former filter left out.
+    if (position.filter !== undefined && position.filter !== filter) {
+      const message = "The selector or the account's devices have changed. All readings that match now follow again.";
+      const start = { ...position, filter, cursors: {}, round: undefined, sent: [] };
+      return { series: [], events: [{ type: 'reset' as const, message }], position: encodePosition(start) };
+    }
+    position.filter = filter;
 
     const { edits } = fleet.edits;
     const edit = edits.find(({ id }) => id > position.edit);
@@ -110,16 +129,21 @@ function serve(route: Route, site: Given, readers: Readers): void {
       return { series: [], events, position: encodePosition({ ...position, edit: edit.id }) };
     }
 
-    const reader = Object.assign(readers.of(name), { wants });
     const isWanted = (key: string): boolean => !isFiltered || wants(namesOf(key).site, namesOf(key).device);
-    const page = await reader.read(position, isWanted);
+    const page = await reader.read(position, isWanted, Boolean(scope?.locations.length));
     const series = page.blocks.flatMap(({ key, fields, rows }) => {
       if (rows.length === 0) return [];
       const names = namesOf(key);
       const isSeen = (field: string): boolean => names.site !== config.site || sees?.(names.device, field) !== false;
       return { ...names, ...onlyFields({ fields, rows }, isSeen) };
     });
-    return { series, events: page.events, position: encodePosition(page.position) };
+    // A rename deletes what it has copied, and has its own event.
+    const isRenamed = (device: string): boolean =>
+      fleet.edits.moving(device) !== undefined ||
+      (fleet.edits.edits.some((one) => one.kind !== 'delete' && one.from === device) &&
+        devices.entry(device) === undefined);
+    const events = page.events.filter((event) => event.type !== 'removed' || !event.devices.every(isRenamed));
+    return { series, events, position: encodePosition(page.position) };
   });
 
   route(CONSUMERS.commit, async ({ params: { name }, body: { position } }, request) => {
@@ -137,12 +161,6 @@ function serve(route: Route, site: Given, readers: Readers): void {
   });
 }
 
-function namesOf(key: string): Pick<ConsumerBatch['series'][number], 'id' | 'site' | 'device'> {
-  const { site = '', device = '', ...others } = Object.fromEntries((parseSeriesKey(key) as SeriesKey).tags);
-  const parts = [site, device, ...Object.entries(others).flat()];
-  return { id: parts.map(encodeURIComponent).join('/'), site, device };
-}
-
 function onlyFields({ fields, rows }: Omit<Block, 'key'>, isKept: (field: string) => boolean): Omit<Block, 'key'> {
   if (fields.every(isKept)) return { fields, rows };
   const kept = rows.map((row) => row.filter((_, at) => at < 2 || isKept(fields[at - 2] as string)) as ChangedRow);
@@ -154,7 +172,9 @@ function eventsOf(edit: Edit, site: Given, wants?: (device: string) => boolean):
   if (edit.kind !== 'delete') {
     const { from, to } = edit;
     const message = `${from} is now ${to}. Its readings are delivered again under that name, with new keys.`;
-    return wants?.(to) === false ? [] : [{ type: 'renamed', message, from, to }];
+    if (wants?.(to) !== false) return [{ type: 'renamed', message, from, to }];
+    const left = `${from} has a new name that this consumer does not get. Any readings that were not yet delivered went with it.`;
+    return wants(from) ? [{ type: 'removed', message: left, devices: [from], ...ALL_TIME }] : [];
   }
   const { fromMs, toMs, metrics, value, above, below } = edit;
   const expand = (pattern: string): string[] =>

@@ -3,6 +3,8 @@ import { z } from 'zod';
 import { tryParseJson } from '../../../core/base/bytes/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { type ChangedRow, cursorsSchema } from '../../../core/clients/store-client/index.ts';
+import { parseSeriesKey, type SeriesKey } from '../../../core/inputs/line-protocol/index.ts';
+import type { ConsumerBatch } from '../../../core/operations/consumers.ts';
 import type { Declaration } from '../../collections/index.ts';
 
 /** All that a consumer's next batch depends on, so any gateway can continue from it. */
@@ -19,6 +21,8 @@ const positionSchema = z.object({
   sent: z.array(z.string()),
   /** Whether the last page met damage, which is reported once. */
   isDamaged: z.boolean().optional(),
+  /** A hash of the scope and the selector, if they have limited the readings so far. */
+  filter: z.string().optional(),
   /** The last deletion or rename that was reported. */
   edit: z.string(),
 });
@@ -32,6 +36,12 @@ export function decodePosition(text: string): Position {
   const position = tryParseJson(Buffer.from(text, 'base64url'), positionSchema);
   if (position !== undefined) return position;
   throw new LatticeError('USAGE', "That is not a consumer's position. Pass a batch's `position` unchanged.");
+}
+
+export function namesOf(key: string): Pick<ConsumerBatch['series'][number], 'id' | 'site' | 'device'> {
+  const { site = '', device = '', ...others } = Object.fromEntries((parseSeriesKey(key) as SeriesKey).tags);
+  const parts = [site, device, ...Object.entries(others).flat()];
+  return { id: parts.map(encodeURIComponent).join('/'), site, device };
 }
 
 /** Equal for two rows of equal series, time and values. */

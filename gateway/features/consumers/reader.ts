@@ -23,6 +23,7 @@ export class Reader {
   /** Whether the last request wanted a device. */
   wants: (site: string, device: string) => boolean = () => false;
   readAtMs = 0;
+  hasLabels = false;
   readonly #stores: Stores;
   readonly #clock: Clock;
   readonly #live = new Map<string, Block>();
@@ -55,15 +56,19 @@ export class Reader {
     this.#changed.resolve();
   }
 
-  async read(position: Position, isWanted: (key: string) => boolean) {
+  /** `isScoped`: `isWanted` knows the devices' locations only as they were when the request arrived. */
+  async read(position: Position, isWanted: (key: string) => boolean, isScoped: boolean): ReturnType<typeof nextPage> {
     const clock = this.#clock;
     const isContinued = !position.round && encodePosition(position) === this.#lastPosition;
     const isDue = () => !isContinued || this.#isAnnounced || position.sent.length + this.#live.size >= AHEAD_MAX;
-    if (!isDue() && this.#live.size === 0) {
+    const waitMs = isDue() || this.#live.size > 0 ? 0 : this.#roundAtMs - clock.monotonicMs();
+    if (waitMs > 0) {
       this.#changed = Promise.withResolvers();
-      await waitAtMost(clock, Math.max(0, this.#roundAtMs - clock.monotonicMs()), this.#changed.promise);
+      await waitAtMost(clock, waitMs, this.#changed.promise);
     }
     const isLive = !isDue() && this.#live.size > 0 && clock.monotonicMs() < this.#roundAtMs;
+    // The next request starts the round, which would otherwise pass over a device that entered the scope during the wait.
+    if (!isLive && isScoped && waitMs > 0) return { blocks: [], events: [], position };
     const page = isLive ? this.#livePage(position, isWanted) : await this.#storedPage(position, isWanted);
     this.#lastPosition = encodePosition(page.position);
     return page;

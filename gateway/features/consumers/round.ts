@@ -3,7 +3,7 @@ import type { ChangedRow, ChangeList, ChangePage } from '../../../core/clients/s
 import { ALL_TIME } from '../../../core/history/index.ts';
 import { compareBytes } from '../../../core/inputs/line-protocol/index.ts';
 import type { ConsumerEvent } from '../../../core/operations/consumers.ts';
-import { type Position, textOf } from './position.ts';
+import { namesOf, type Position, textOf } from './position.ts';
 import type { Stores } from './stores.ts';
 
 /*
@@ -43,7 +43,7 @@ export async function nextPage(
   let listed = listedIn([...lists.values()], limit);
   // A position is shown to the user, so it may name only a wanted series.
   while (listed.lastKey !== undefined && !listed.series.some(([key]) => isWanted(key) && key !== round?.key)) {
-    if (listed.series.some(([key]) => key === round?.key && round.timeMs < ALL_TIME.toMs)) break;
+    if (listed.series.some(([key]) => key === round?.key && round.timeMs < ALL_TIME.toMs && isWanted(key))) break;
     limit = SERIES_MAX;
     const before = lists;
     lists = await listFrom(listed.lastKey);
@@ -73,24 +73,30 @@ export async function nextPage(
       'The store was restored or replaced, and may lack readings that it had. All that it has follow again.';
     events.push({ type: 'reset', message });
   }
-  const isDamaged = pages ? distinct.every((page) => page.isDamaged) : position.isDamaged;
+  const isRead = (each: string): boolean => isWanted(each) && (key === undefined || compareBytes(each, key) <= 0);
+  // A store without rows of a series may not be one of its replicas.
+  const isIntact = (each: string): boolean =>
+    distinct.some(({ damaged, series }) => !damaged.includes(each) && series.some((block) => block.key === each));
+  const isLost = ({ damaged }: ChangePage): boolean => damaged.some((each) => isRead(each) && !isIntact(each));
+  const isDamaged = pages ? distinct.some(isLost) : position.isDamaged;
   if (isDamaged && !position.isDamaged)
     events.push({
       type: 'damaged',
       message: 'Some readings were lost with a damaged file. `lattice status` names it.',
     });
-  const keptFromMs = Math.min(...found.map((list) => list.keptFromMs));
-  const isRead = (each: string): boolean => isWanted(each) && (key === undefined || compareBytes(each, key) <= 0);
+  if (!round) events.push(...removalsIn(found, position.fromMs, isWanted));
+  const keptFromMs = Math.max(...found.map((list) => list.keptFromMs));
+  // One store's word is enough, since the others may never have had the reading.
   const expired = [...lists.values()]
     .filter((list) => list.isKnown === isKnown)
-    .map(({ shared, series }) => [
+    .flatMap(({ shared, series }) => [
       ...within(shared, isKnown && !round ? position.fromMs : (position.keptFromMs ?? keptFromMs), keptFromMs),
       ...series.flatMap(([each, own]) =>
         within(own, each === round?.key ? round.timeMs : -Infinity, keptFromMs).filter(() => isRead(each)),
       ),
     ]);
-  const [lost] = within(union(expired.flat(), [], 1), position.fromMs, keptFromMs);
-  if (lost && expired.every((spans) => spans.length > 0)) {
+  const [lost] = within(union(expired, [], 1), position.fromMs, keptFromMs);
+  if (lost) {
     const [from, to] = lost.map((ms) => new Date(ms).toISOString());
     const message = `Readings from ${from} to ${to} have passed the retention. Any that were not yet delivered are gone.`;
     events.push({ type: 'expired', message, fromMs: lost[0], toMs: lost[1] });
@@ -107,6 +113,19 @@ const within = (spans: Span[], fromMs: number, toMs: number): Span[] =>
     [-Infinity, fromMs],
     [toMs, Infinity],
   ]);
+
+function removalsIn(lists: ChangeList[], startMs: number, isWanted: (key: string) => boolean): ConsumerEvent[] {
+  const removed = lists
+    .flatMap((list) => list.removed)
+    .filter(([key, spans]) => (key === '' || isWanted(key)) && within(spans, startMs, ALL_TIME.toMs).length > 0);
+  const spans = removed.flatMap(([, each]) => each);
+  return within(union(spans, [], 1), startMs, ALL_TIME.toMs).map(([fromMs, toMs]) => {
+    const devices = [...new Set(removed.map(([key]) => (key === '' ? '*' : namesOf(key).device)))];
+    const names = `${devices.slice(0, 3).join(', ')}${devices.length > 3 ? ' and more' : ''}`;
+    const message = `Readings of ${names} were removed by an InfluxQL statement, or moved after a clock correction.`;
+    return { type: 'removed', message, devices, fromMs, toMs };
+  });
+}
 
 const compareTimes = (one: [string, number], other: [string, number]): number =>
   compareBytes(one[0], other[0]) || one[1] - other[1];

@@ -105,9 +105,16 @@ export class Watches {
         this.invalidate(this.#of(change.site, device), change.span);
     if (change.type === 'dropMeasurement') this.#noteDeletion(change.name);
     if (change.type === 'dropSeries') this.#noteDeletion(change.measurement, change.keys);
+    if (change.type === 'dropMeasurement' && change.name === MEASUREMENTS.reading)
+      this.history?.noteRemoval(undefined, ALL_TIME);
+    if (change.type === 'dropSeries' && change.measurement === MEASUREMENTS.reading)
+      this.history?.noteRemoval(change.keys, ALL_TIME);
     if (change.type !== 'deleteRange') return;
     const span: Span = [Number(change.fromNs) / NS_PER_MS - 1, Number(change.toNs) / NS_PER_MS + 1];
     this.#noteDeletion(change.measurement, change.keys, span);
+    // A change with `rewrite` is a step of an edit, which consumers get from the site's edit log.
+    if (change.measurement === MEASUREMENTS.reading && change.rewrite === undefined)
+      this.history?.noteRemoval(change.keys, [Math.floor(span[0]) + 1, Math.floor(span[1])]);
   }
 
   /** Records the deletion of readings, or of the consumption data computed from them. Without `keys`, it concerns all series. */

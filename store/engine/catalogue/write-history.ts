@@ -14,11 +14,13 @@ const RECENT_MAX = 65_536;
 const MARK_WRITES = 1_024;
 const MARKS_MAX = 64;
 const MARK_KEYS_MAX = 64;
+const REMOVALS_MAX = 16;
 const SPANS_MAX = 8;
 
 type Changes = Map<string, Span[]>;
 type Write = { stamp: number; key: string; fromMs: number; toMs: number };
 type Mark = { first: number; last: number; changes: [string, Span[]][] };
+type Saved = { id: string; marks?: Mark[]; removals?: Mark[]; cutoff?: [stamp: number, keptFromMs: number] };
 
 export class WriteHistory {
   readonly id: string;
@@ -27,17 +29,23 @@ export class WriteHistory {
   #next = 0;
   #marks: Mark[];
   #recent: Write[] = [];
+  #removals: Mark[];
+  /** The last change of the retention, and the latest cutoff before such a change. */
+  #cutoff: Saved['cutoff'];
 
   /** `saved` is the result of `save`, or `{ id }` as JSON. */
   constructor(saved: string) {
-    const { id, marks = [] } = JSON.parse(saved) as { id: string; marks?: Mark[] };
+    const { id, marks = [], removals = [], cutoff } = JSON.parse(saved) as Saved;
     this.id = id;
     this.#marks = marks;
-    this.stamp = marks.at(-1)?.last ?? 0;
+    this.#removals = removals;
+    this.#cutoff = cutoff;
+    this.stamp = Math.max(marks.at(-1)?.last ?? 0, removals.at(-1)?.last ?? 0, cutoff?.[0] ?? 0);
   }
 
   save(): string {
-    return JSON.stringify({ id: this.id, marks: summarized(this.#marks, this.#recent) });
+    const marks = summarized(this.#marks, this.#recent);
+    return JSON.stringify({ id: this.id, marks, removals: this.#removals, cutoff: this.#cutoff });
   }
 
   /** Call before each request's writes. */
@@ -49,6 +57,30 @@ export class WriteHistory {
     this.stamp = this.#next;
     if (this.#recent.push({ stamp: this.stamp, key, fromMs, toMs }) > RECENT_MAX)
       this.#marks = summarized(this.#marks, this.#recent.splice(0, RECENT_MAX / 4));
+  }
+
+  /** Records a DELETE or DROP. Without `keys`, it concerns all series. */
+  noteRemoval(keys: readonly string[] | undefined, span: Span): void {
+    const stamp = ++this.stamp;
+    const named = keys && keys.length <= MARK_KEYS_MAX ? keys : [EVERY_SERIES];
+    const all = this.#removals;
+    if (all.push({ first: stamp, last: stamp, changes: named.map((key) => [key, [span]]) }) > REMOVALS_MAX)
+      all.splice(0, 2, markOf(all[0]!.first, all[1]!.last, changesIn(all.slice(0, 2))));
+  }
+
+  /** Call before the retention changes: a longer one does not bring back what has expired. */
+  noteCutoff(keptFromMs: number): void {
+    this.#cutoff = [++this.stamp, Math.max(keptFromMs, this.#cutoff?.[1] ?? keptFromMs)];
+  }
+
+  /** The times, by series key, that include all removals after the cursor. */
+  removedSince(cursor: number): Changes {
+    return changesIn(this.#removals.filter(({ last }) => last > cursor));
+  }
+
+  /** The cutoff of a retention that was replaced after the cursor. */
+  cutoffSince(cursor: number): number {
+    return this.#cutoff && this.#cutoff[0] > cursor ? this.#cutoff[1] : -Infinity;
   }
 
   /** The times, by series key, that include all writes after the cursor. */

@@ -13,6 +13,7 @@ import { LIMITS, openHere } from '../../../store/engine/engine-support.ts';
 import { sweep } from '../../../support/tier.ts';
 
 const NOW_MS = Date.UTC(2031, 2, 29);
+const WEEK = { durationNs: BigInt(7 * DAY_MS) * 1_000_000n };
 const keyOf = (device: string) => `reading,device=${device},site=s`;
 const line = (device: string, timeMs: number, value = 1) => `${keyOf(device)} v=${value} ${timeMs}000007`;
 
@@ -70,7 +71,7 @@ async function group(size: number) {
   return { all, time, write, reopen, consumer };
 }
 
-it.each(sweep([1, 2], [...Array(60).keys()]))(
+it.each(sweep([4, 5], [...Array(60).keys()]))(
   'delivers all that any replica has, through faults (seed %i)',
   async (seed) => {
     const random = seededRandom(seed);
@@ -84,7 +85,8 @@ it.each(sweep([1, 2], [...Array(60).keys()]))(
       for (const each of lines) held[at].add(each);
     };
     for (let step = 0; step < 120; step++) {
-      const [at, action] = [below(3), below(20)];
+      // Every fifth step writes, and no disk is lost near the end, so that every seed leaves rows to check.
+      const [at, action] = [below(3), step % 5 === 0 ? 0 : below(20)];
       // The clock also steps back.
       time.nowMs += below(10) === 0 ? -DAY_MS : below(5_000);
       if (action < 7) {
@@ -97,13 +99,13 @@ it.each(sweep([1, 2], [...Array(60).keys()]))(
       else if (action === 15) await all[at].engine.compact();
       else if (action === 16) await reopen(all[at]);
       else if (action === 17) {
-        await reopen(all[at], true);
-        held[at].clear();
+        await reopen(all[at], step < 80);
+        if (step < 80) held[at].clear();
       } else all[at].isUp = !all[at].isUp || all.filter(({ isUp }) => isUp).length === 1;
     }
     for (let rounds = 0; rounds < 2; rounds++) for (const each of await reader.round()) got.add(each);
     const due = held.flatMap((lines, at) => (all[at].isUp ? [...lines].filter(isWanted) : []));
-    expect(due.length).toBeGreaterThan(0);
+    expect(due.length).toBeGreaterThan(20);
     expect(due.filter((each) => !got.has(each))).toEqual([]);
     expect([...got].filter((each) => !isWanted(each))).toEqual([]);
     expect(await reader.round()).toEqual([]);
@@ -153,7 +155,7 @@ it('resumes after more writes than it remembers exactly, with few repeats', asyn
 
 it('reports readings that expired before they were delivered, and no others', async () => {
   const { all, time, write, consumer } = await group(1);
-  await all[0].engine.alterPolicy('db', 'autogen', { durationNs: BigInt(7 * DAY_MS) * 1_000_000n });
+  await all[0].engine.alterPolicy('db', 'autogen', WEEK);
   const [absent, present] = [consumer(), consumer()];
   await absent.round();
   await write(all[0], [line('a', NOW_MS - 7 * DAY_MS + 1_000), line('a', NOW_MS)]);
@@ -168,6 +170,82 @@ it('reports readings that expired before they were delivered, and no others', as
   const early = consumer(undefined, { fromMs, keptFromMs: fromMs });
   await early.round();
   expect(early.events).toMatchObject([{ type: 'expired', fromMs, toMs: time.nowMs - 7 * DAY_MS }]);
+});
+
+it('reports an expired reading that not every store had', async () => {
+  const { all, time, write, consumer } = await group(2);
+  for (const { engine } of all) await engine.alterPolicy('db', 'autogen', WEEK);
+  const reader = consumer();
+  await reader.round();
+  await write(all[0], [line('a', NOW_MS - 7 * DAY_MS + 1_000)]);
+  time.nowMs += 60_000;
+  expect([await reader.round(), reader.events]).toMatchObject([[], [{ type: 'expired' }]]);
+});
+
+it('reports what a short retention took, although it has been raised since', async () => {
+  const { all, write, reopen, consumer } = await group(1);
+  const [{ engine }, reader] = [all[0], consumer()];
+  await reader.round();
+  await write(all[0], [line('a', NOW_MS - 30 * DAY_MS)]);
+  await engine.alterPolicy('db', 'autogen', WEEK);
+  await engine.rollUp({ database: 'db', nowMs: NOW_MS, isTimeDoubtful: false, isExpiringOnly: false });
+  await engine.compact();
+  await engine.alterPolicy('db', 'autogen', { durationNs: 0n });
+  await reopen(all[0]);
+  await reader.round();
+  await reader.round();
+  expect(reader.events).toMatchObject([{ type: 'expired', fromMs: NOW_MS - 30 * DAY_MS }]);
+});
+
+it('reports each DELETE and DROP of a wanted device once, across a restart', async () => {
+  const { all, write, reopen, consumer } = await group(1);
+  const reader = consumer((key) => key !== keyOf('other'));
+  await reader.round();
+  await write(all[0], [line('a', NOW_MS), line('b', NOW_MS), line('other', NOW_MS)]);
+  const [keys, atNs] = [[{ key: keyOf('a') }, { key: keyOf('other') }], BigInt(NOW_MS) * 1_000_000n];
+  await all[0].engine.deleteRange('db', 'reading', keys, atNs, atNs + 7n);
+  await reopen(all[0]);
+  expect(await reader.round()).toEqual([line('b', NOW_MS)]);
+  await all[0].engine.dropSeries('db', 'reading', [{ key: keyOf('b') }]);
+  await all[0].engine.compact();
+  await reopen(all[0]);
+  await reader.round();
+  await all[0].engine.dropMeasurement('db', 'reading');
+  await reader.round();
+  await reader.round();
+  expect(reader.events).toMatchObject([
+    { type: 'removed', devices: ['a'], fromMs: NOW_MS, toMs: NOW_MS + 1 },
+    { type: 'removed', devices: ['b'] },
+    { type: 'removed', devices: ['*'] },
+  ]);
+});
+
+it('reports damage unless another store has rows of that series', async () => {
+  const { all, write, consumer } = await group(2);
+  await write(all[0], [line('a', NOW_MS)]);
+  const changes = all[0].engine.changes.bind(all[0].engine);
+  all[0].engine.changes = async (request) => ({ ...(await changes(request)), damaged: [keyOf('a')] });
+  const [alone, replicated] = [consumer(), consumer()];
+  await alone.round();
+  await write(all[1], [line('a', NOW_MS)]);
+  await replicated.round();
+  expect([alone.events, replicated.events]).toMatchObject([[{ type: 'damaged' }], []]);
+});
+
+it('finishes a round although the device at which it paused is no longer wanted', async () => {
+  const { all, write, consumer } = await group(1);
+  const lines = [...'abcdez'].map((device) => line(device, NOW_MS));
+  await write(all[0], lines);
+  const reader = consumer((key) => key === keyOf('z'));
+  const { id, stamp } = await all[0].engine.changes({
+    action: 'list',
+    database: 'db',
+    cursors: {},
+    fromKey: '',
+    limit: 0,
+  });
+  reader.position.round = { until: { [id]: stamp }, key: keyOf('a'), timeMs: NOW_MS };
+  expect(await reader.round()).toEqual([line('z', NOW_MS)]);
 });
 
 it('reports the loss of the only store', async () => {
