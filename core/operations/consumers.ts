@@ -38,6 +38,7 @@ const eventSchema = z
       devices: z.array(z.string()).describe('Names, or * for any. Other readings of the range may remain.'),
       ...range,
     }),
+    z.object({ type: z.literal('included'), message, devices: z.array(z.string()) }),
     z.object({ type: z.literal('renamed'), message, from: z.string(), to: z.string() }),
     z.object({ type: z.literal(['damaged', 'reset']), message }),
   ])

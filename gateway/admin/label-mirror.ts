@@ -24,6 +24,7 @@ export class LabelMirror {
   readonly #listeners: ((device: string, before: Placement) => void)[] = [];
   readonly #stopped = new AbortController();
   #loading: Promise<void> | undefined;
+  #current: Followed | undefined;
   #applied = Promise.withResolvers<void>();
   /** Every change after the revision `from`, up to `to`. */
   #recent = { from: 0, to: -1, changes: [] as [revision: number, device: string][] };
@@ -52,6 +53,17 @@ export class LabelMirror {
     const { from, to, changes } = this.#recent;
     if (since < from || since > until || until > to) return undefined;
     return changes.flatMap(([revision, device]) => (revision > since ? device : []));
+  }
+
+  /** The KV revision of the labels. Undefined until the current ones have been read. */
+  get revision(): number | undefined {
+    return this.#current?.revision;
+  }
+
+  /** The devices that have a record which was written after the revision. Reads all records. */
+  writtenAfter(revision: number): string[] {
+    const written = [...(this.#current?.records ?? [])].filter(([, { modRevision }]) => modRevision > revision);
+    return written.flatMap(([key]) => (key.startsWith(LABELS_PREFIX) ? key.slice(LABELS_PREFIX.length) : []));
   }
 
   /** Calls the listener for each device whose location changes. */
@@ -121,6 +133,7 @@ export class LabelMirror {
       current: (keys) => {
         apply(own(keys));
         this.#remember(own(keys));
+        this.#current = keys;
         this.#applied.resolve();
         this.#applied = Promise.withResolvers();
         this.isLoaded = true;

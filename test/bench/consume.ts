@@ -98,8 +98,15 @@ await runIn(tmpdir(), 'bench-consume', async (folder) => {
     const [ended, found] = [new AbortController(), [] as number[]];
     const listening = listen((sentMs) => found.push(performance.now() - Number(sentMs)), ended.signal);
     await delay(systemClock, 1_500);
+    const publish = () => device.publish(`mesh/v1/${name}/live/state`, `{"sentMs":${performance.now()}}`, { qos: 1 });
+    // A new consumer first looks at every series, which is catching up. The second reading arrives only after that.
+    for (const count of [1, 2]) {
+      publish();
+      while (found.length < count) await delay(systemClock, LIVE_GAP_MS);
+    }
+    found.length = 0;
     for (let sent = 0; sent < liveCount; sent++) {
-      device.publish(`mesh/v1/${name}/live/state`, `{"sentMs":${performance.now()}}`, { qos: 1 });
+      publish();
       await delay(systemClock, LIVE_GAP_MS);
     }
     await delay(systemClock, 1_000);

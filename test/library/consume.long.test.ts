@@ -130,7 +130,7 @@ describe('a consumer on one node', () => {
     );
   });
 
-  it('gets the readings of a device that enters its scope while it waits', async () => {
+  it('gets the readings of a device that enters its scope while it waits, and is told', async () => {
     const { username, password } = await node.json('user add olga --role reader --location Orchard');
     for (const device of ['tree1', 'tree2']) await node.cli('device add', device);
     await imported('tree1', 1);
@@ -141,6 +141,7 @@ describe('a consumer on one node', () => {
     await imported('tree2', 2);
     await own.has(2);
     expect(own.readings().map(({ device }) => device)).toEqual(['tree1', 'tree2']);
+    expect(own.events()).toMatchObject([{ type: 'included', devices: ['tree2'] }]);
   });
 
   it('says what is wrong with a request', async () => {

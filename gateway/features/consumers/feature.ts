@@ -12,7 +12,7 @@ import type { Edit } from '../../edits/index.ts';
 import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { CONSUMER_RECORDS, decodePosition, encodePosition, namesOf } from './position.ts';
 import { Readers } from './readers.ts';
-import type { Block } from './round.ts';
+import { type Block, someOf } from './round.ts';
 
 const CONSUMERS_MAX = { site: 100, account: 20 };
 const QUICK = { timeoutMs: 2_000 };
@@ -103,10 +103,11 @@ function serve(route: Route, site: Given, readers: Readers): void {
 
     const reader = Object.assign(readers.of(name), { wants });
     // With missing or outdated labels, a round would pass over wanted readings. `sees` has the new ones from the next request on.
+    const { labels } = devices;
     const needsLabels = scope?.locations.length || where?.some((term) => parseTerm(term)?.key !== 'name');
-    if (needsLabels && !reader.hasLabels) {
-      await devices.labels.catchUp();
-      reader.hasLabels = true;
+    if (needsLabels && reader.labels !== (labels.revision ?? 0)) {
+      if (reader.labels === undefined) await labels.catchUp();
+      reader.labels = labels.revision ?? 0;
       return { series: [], events: [], position: given };
     }
 
@@ -116,10 +117,20 @@ function serve(route: Route, site: Given, readers: Readers): void {
     // The cursors have passed the readings that the former filter left out.
     if (position.filter !== undefined && position.filter !== filter) {
       const message = "The selector or the account's devices have changed. All readings that match now follow again.";
-      const start = { ...position, filter, cursors: {}, round: undefined, sent: [] };
+      const start = { ...position, filter, labels: undefined, cursors: {}, round: undefined, sent: [] };
       return { series: [], events: [{ type: 'reset' as const, message }], position: encodePosition(start) };
     }
     position.filter = filter;
+
+    const since = position.labels;
+    position.labels = needsLabels ? (labels.revision ?? since) : undefined;
+    const relabelled = since !== undefined && since < (position.labels ?? 0) ? labels.writtenAfter(since) : [];
+    const included = relabelled.filter((device) => wants(config.site, device));
+    if (included.length > 0) {
+      const message = `${someOf(included)} may match only since a change of location or attributes. Readings from before it are then not delivered.`;
+      const event = { type: 'included' as const, message, devices: included };
+      return { series: [], events: [event], position: encodePosition(position) };
+    }
 
     const { edits } = fleet.edits;
     const edit = edits.find(({ id }) => id > position.edit);
@@ -180,6 +191,6 @@ function eventsOf(edit: Edit, site: Given, wants?: (device: string) => boolean):
   const expand = (pattern: string): string[] =>
     pattern.includes('*') ? [...site.devices.everyName().filter((name) => matchesPattern(pattern, name))] : [pattern];
   const devices = wants ? edit.devices.flatMap(expand).filter(wants) : edit.devices;
-  const message = `Readings of ${devices.slice(0, 3).join(', ')}${devices.length > 3 ? ' and more' : ''} were deleted.`;
+  const message = `Readings of ${someOf(devices)} were deleted.`;
   return devices.length > 0 ? [{ type: 'deleted', message, devices, fromMs, toMs, metrics, value, above, below }] : [];
 }

@@ -23,6 +23,8 @@ const positionSchema = z.object({
   isDamaged: z.boolean().optional(),
   /** A hash of the scope and the selector, if they have limited the readings so far. */
   filter: z.string().optional(),
+  /** The revision of the devices' labels up to which changes have been reported. */
+  labels: z.int().optional(),
   /** The last deletion or rename that was reported. */
   edit: z.string(),
 });

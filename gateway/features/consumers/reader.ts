@@ -23,7 +23,8 @@ export class Reader {
   /** Whether the last request wanted a device. */
   wants: (site: string, device: string) => boolean = () => false;
   readAtMs = 0;
-  hasLabels = false;
+  /** The revision of the labels at the last request, if it needed them. */
+  labels: number | undefined;
   readonly #stores: Stores;
   readonly #clock: Clock;
   readonly #live = new Map<string, Block>();

@@ -114,6 +114,8 @@ const within = (spans: Span[], fromMs: number, toMs: number): Span[] =>
     [toMs, Infinity],
   ]);
 
+export const someOf = (names: string[]): string => names.slice(0, 3).join(', ') + (names.length > 3 ? ' and more' : '');
+
 function removalsIn(lists: ChangeList[], startMs: number, isWanted: (key: string) => boolean): ConsumerEvent[] {
   const removed = lists
     .flatMap((list) => list.removed)
@@ -121,8 +123,7 @@ function removalsIn(lists: ChangeList[], startMs: number, isWanted: (key: string
   const spans = removed.flatMap(([, each]) => each);
   return within(union(spans, [], 1), startMs, ALL_TIME.toMs).map(([fromMs, toMs]) => {
     const devices = [...new Set(removed.map(([key]) => (key === '' ? '*' : namesOf(key).device)))];
-    const names = `${devices.slice(0, 3).join(', ')}${devices.length > 3 ? ' and more' : ''}`;
-    const message = `Readings of ${names} were removed by an InfluxQL statement, or moved after a clock correction.`;
+    const message = `Readings of ${someOf(devices)} were removed by an InfluxQL statement, or moved after a clock correction.`;
     return { type: 'removed', message, devices, fromMs, toMs };
   });
 }
