@@ -186,7 +186,10 @@ export class SiteFormulas {
   #seed(input: Input): void {
     const { state, nowMs } = this.#options;
     if (state.formulas.watched.get(input.key)?.has(input.metric) && state.samples.find(input)) return;
-    const { metrics: values = {}, lastSeenMs } = this.#options.device(deviceOf(input)) ?? {};
+    const entry = this.#options.device(deviceOf(input));
+    // A sample is saved with its device, so seeding one would list a device that does not exist yet.
+    if (entry === undefined) return;
+    const { metrics: values, lastSeenMs } = entry;
     const source = state.formulas.get(input);
     // An input that is itself a formula may not have run yet.
     const value = values[input.metric] ?? (source && corrected(source, this.#resultOf(source)));
