@@ -1,4 +1,5 @@
 import { codeOf, LatticeError } from '../base/errors/index.ts';
+import { delay } from '../base/time/index.ts';
 import type { KeyValue } from '../protocol/kv-store.ts';
 import { isTransient, retrying } from './retry.ts';
 import type { Session } from './session.ts';
@@ -10,8 +11,11 @@ import type { Coordinator } from './types.ts';
  * release wakes just one. The create revision is the fencing token: it is unique and increases with each turn.
  */
 
+/** How often a key is read while the gateways have no room for a watch. */
+const POLL_MS = 1_000;
+
 export interface TurnOptions {
-  /** Time to wait before LOCK_TIMEOUT. Default: no limit. */
+  /** Time to wait before LOCK_TIMEOUT. With 0, the turn is taken only if nobody is ahead. Default: no limit. */
   timeoutMs?: number;
   signal?: AbortSignal;
 }
@@ -40,14 +44,14 @@ export async function takeTurn(
 ): Promise<Turn> {
   const { clock } = session.deps;
   const abandoned = new AbortController();
-  const timer = timeoutMs === undefined ? undefined : clock.setTimer(timeoutMs, () => abandoned.abort());
+  const timer = timeoutMs ? clock.setTimer(timeoutMs, () => abandoned.abort()) : undefined;
   const ended = AbortSignal.any([abandoned.signal, session.lost, ...(signal === undefined ? [] : [signal])]);
   const key = prefix + session.nextPlace();
   let isInDoubt = true;
   try {
     const createRevision = await join(session, key, value, ended);
     isInDoubt = false;
-    await waitForTurn(session, prefix, { key, createRevision }, ended);
+    await waitForTurn(session, prefix, { key, createRevision }, ended, () => timeoutMs === 0 && abandoned.abort());
     if (session.isLost) throw session.lost.reason;
     return holdTurn(session, { key, createRevision });
   } catch (error) {
@@ -106,11 +110,18 @@ export function withdrawnKey(key: string): string {
 
 type Place = Pick<KeyValue, 'key' | 'createRevision'>;
 
-async function waitForTurn(session: Session, prefix: string, place: Place, signal: AbortSignal): Promise<void> {
+async function waitForTurn(
+  session: Session,
+  prefix: string,
+  place: Place,
+  signal: AbortSignal,
+  onWait: () => void,
+): Promise<void> {
   for (;;) {
     const { keyValues } = await retrying(session.deps, signal, () => session.coordinator.range({ prefix }, { signal }));
     const predecessor = predecessorOf(place, keyValues);
     if (predecessor === undefined) return;
+    onWait();
     await whenDeleted(session, predecessor, signal);
     signal.throwIfAborted();
   }
@@ -162,8 +173,9 @@ async function whenDeleted(session: Session, place: Place, signal: AbortSignal):
       if (await sawDelete(session.coordinator, range, revision + 1, signal)) return;
     } catch (error) {
       if (signal.aborted) return;
-      // After a compaction or a transient error, loop and reread the key.
-      if (codeOf(error) !== 'REVISION_COMPACTED' && !isTransient(error)) throw error;
+      // After a refused watch, a compaction or a transient error, loop and reread the key.
+      if (codeOf(error) === 'QUOTA_EXCEEDED') await delay(session.deps.clock, POLL_MS, signal);
+      else if (codeOf(error) !== 'REVISION_COMPACTED' && !isTransient(error)) throw error;
     }
   }
 }

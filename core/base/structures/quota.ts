@@ -99,6 +99,11 @@ export class Quotas {
     return this.#all.getOrInsertComputed(name, () => new Quota(name, max));
   }
 
+  /** Counts a refusal at a limit that the caller enforces itself. */
+  noteRefusal(name: string, account: string): void {
+    this.of(name, 0).noteRefusal(account);
+  }
+
   refusals(): QuotaRefusals[] {
     return [...this.#all.values()].flatMap((quota) => quota.refusals());
   }

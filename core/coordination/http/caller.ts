@@ -84,21 +84,30 @@ export class GatewaysCaller {
 
   /** Opens a streaming response from the preferred gateway. Rejects with the errors documented on Coordinator. */
   async open<Op extends Operation>(op: Op, request: Request<Op>, signal: AbortSignal): Promise<Response> {
-    const base = this.#base();
+    const { base } = this;
     try {
       const response = await send(this.#target, { http: base }, op, { ...request, timeoutMs: Infinity, signal });
-      if (!response.ok) throw answerFault(response.status, await response.text(), base);
+      if (!response.ok) throw answerFault(op, response.status, await response.text(), base);
       return response;
     } catch (cause) {
       const fault = asFault(cause, base);
-      if (fault.outcome !== 'refused') this.#leave(base);
+      if (fault.outcome !== 'refused') this.leave(base);
       throw fault.error;
     }
   }
 
-  /** Makes the next gateway the preferred one. */
-  leave(): void {
-    this.#preferred = (this.#preferred + 1) % this.#target.gateways.length;
+  get gateways(): readonly string[] {
+    return this.#target.gateways;
+  }
+
+  /** The gateway that the next request goes to. */
+  get base(): string {
+    return this.gateways[this.#preferred] as string;
+  }
+
+  /** Prefers the gateway after `base`. Fails over only once when several concurrent calls to the same gateway fail. */
+  leave(base: string): void {
+    if (this.base === base) this.#preferred = (this.#preferred + 1) % this.gateways.length;
   }
 
   async #attempts<Op extends Operation>(
@@ -114,7 +123,7 @@ export class GatewaysCaller {
     let mayBeDone = false;
     const tooOld = new Set<string>();
     for (let attempt = 0; ; attempt++) {
-      const base = this.#base();
+      const { base } = this;
       const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
       const late = new AbortController();
       // A non-idempotent request cannot fail over, so it gets all the remaining time.
@@ -135,12 +144,12 @@ export class GatewaysCaller {
           signal: AbortSignal.any([late.signal, abandoned]),
         });
         const text = await response.text();
-        if (!response.ok) throw answerFault(response.status, text, base);
+        if (!response.ok) throw answerFault(op, response.status, text, base);
         const data = text === '' ? undefined : JSON.parse(text);
         // A browser's operations have no schemas.
         const answer = op.response?.safeParse(data) ?? { success: true, data };
         if (answer.success) return answer.data as Output<Op, 'response'>;
-        throw answerFault(response.status, '', base);
+        throw answerFault(op, response.status, '', base);
       } catch (cause) {
         fault = asFault(cause, base);
       } finally {
@@ -152,7 +161,7 @@ export class GatewaysCaller {
       if (fault.error.code === 'VERSION_MISMATCH') tooOld.add(base);
       if (!mayBeDone && this.#target.gateways.every((each) => tooOld.has(each))) throw fault.error;
       if (fault.outcome === 'unknown' && isOnce) throw unknownError(what, fault);
-      this.#leave(base);
+      this.leave(base);
       const round = Math.floor(attempt / this.#target.gateways.length);
       const waitMs = (attempt + 1) % this.#target.gateways.length === 0 ? backoffMs(round, random, RETRY_BACKOFF) : 0;
       if (clock.monotonicMs() + waitMs >= deadlineMs) {
@@ -160,15 +169,6 @@ export class GatewaysCaller {
       }
       if (waitMs > 0) await delay(clock, waitMs, abandoned);
     }
-  }
-
-  #base(): string {
-    return this.#target.gateways[this.#preferred] as string;
-  }
-
-  /** Fails over only once when several concurrent calls to the same gateway fail. */
-  #leave(base: string): void {
-    if (this.#base() === base) this.leave();
   }
 }
 

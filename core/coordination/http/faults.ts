@@ -1,5 +1,6 @@
 import { fetchFaultOf, LatticeError } from '../../base/errors/index.ts';
-import { errorOf, neverSent } from '../../clients/gateway-client/index.ts';
+import { errorOf, neverSent, type Operation } from '../../clients/gateway-client/index.ts';
+import { COORDINATION_PATH } from '../../operations/coordination.ts';
 
 /**
  * A failed attempt. `undone`: nothing changed, so try another gateway. `unknown`: it may have been applied. `refused`: no retry
@@ -18,7 +19,7 @@ export function transportFault(thrown: unknown, base: string): Fault {
   return { outcome: 'unknown', error: new LatticeError('COORDINATION_TIMEOUT', detail, { cause: thrown }) };
 }
 
-export function answerFault(status: number, text: string, base: string): Fault {
+export function answerFault(op: Operation, status: number, text: string, base: string): Fault {
   // Node returns 431 for an overlong URL, which here means an oversized key.
   if (status === 431) {
     return { outcome: 'refused', error: new LatticeError('COORDINATION_REJECTED', 'The key is too large.') };
@@ -32,7 +33,7 @@ export function answerFault(status: number, text: string, base: string): Fault {
     return { outcome: 'refused', error: new LatticeError('UNREACHABLE', detail) };
   }
   // A Coordinator has one code for an invalid request, whichever driver checks it.
-  if (error.code === 'REQUEST_INVALID')
+  if (error.code === 'REQUEST_INVALID' && op.path.startsWith(COORDINATION_PATH))
     return { outcome: 'refused', error: new LatticeError('COORDINATION_REJECTED', error.message) };
   // A gateway that has just started throttles every login until it has the accounts.
   if (error.code === 'COORDINATION_UNAVAILABLE' || error.code === 'AUTH_THROTTLED') return { outcome: 'undone', error };

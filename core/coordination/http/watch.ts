@@ -1,4 +1,4 @@
-import { LatticeError } from '../../base/errors/index.ts';
+import { codeOf, LatticeError } from '../../base/errors/index.ts';
 import { backoffMs, delay } from '../../base/time/index.ts';
 import { errorOf } from '../../clients/gateway-client/index.ts';
 import { COORDINATION, HEARTBEAT_MS, type WatchLine } from '../../operations/coordination.ts';
@@ -11,7 +11,8 @@ const SILENCE_MS = 3 * HEARTBEAT_MS;
 
 /**
  * Watches on one gateway, and resumes at the next revision on another whenever the stream breaks. Nothing is queued here: the
- * response is read on demand, TCP applies backpressure, and the gateway keeps the history.
+ * response is read on demand, TCP applies backpressure, and the gateway keeps the history. Throws QUOTA_EXCEEDED if no gateway that
+ * responds has room for a watch.
  */
 export async function* watchHttp(
   caller: GatewaysCaller,
@@ -21,6 +22,7 @@ export async function* watchHttp(
   const { clock, random } = caller.deps;
   let nextRevision = fromRevision;
   for (let failures = 0; !signal.aborted; failures++) {
+    const { base } = caller;
     try {
       const query = { ...range, ...(nextRevision !== undefined && { fromRevision: nextRevision }) };
       for await (const line of watchLines(caller, query, signal)) {
@@ -42,8 +44,9 @@ export async function* watchHttp(
       }
     } catch (error) {
       if (signal.aborted) return;
-      if (!isTransientError(error)) throw error;
-      caller.leave();
+      const mayPassElsewhere = codeOf(error) === 'QUOTA_EXCEEDED' && failures + 1 < caller.gateways.length;
+      if (!mayPassElsewhere && !isTransientError(error)) throw error;
+      caller.leave(base);
     }
     await delay(clock, backoffMs(failures, random, RETRY_BACKOFF), signal);
   }

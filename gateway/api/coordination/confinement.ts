@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { type Identity, notGranted } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Quotas } from '../../../core/base/structures/index.ts';
 import { lockPrefix } from '../../../core/coordination/lock.ts';
 import { withdrawnKey } from '../../../core/coordination/turn.ts';
 import type { CallOptions, Coordinator, KeyRange, Transaction } from '../../cluster/coordination/index.ts';
@@ -20,10 +21,13 @@ const leasesOf = ({ username }: Identity): string => `${LEASE_OWNERS}${encodeURI
 /** Keeps an account that has prefixes to its own keys, locks and leases, and from filling the store. Other accounts pass every check. */
 export class Confinement {
   readonly #coordinator: Coordinator;
+  readonly #quotas: Quotas;
   readonly #sizes = new SizeLimit(PREFIX_BYTES_MAX);
 
-  constructor(coordinator: Coordinator) {
+  /** `quotas` counts the refusals for `lattice status`. */
+  constructor(coordinator: Coordinator, quotas: Quotas) {
     this.#coordinator = coordinator;
+    this.#quotas = quotas;
   }
 
   /** Returns the granted key prefix that holds the whole range. Throws PREFIX_NOT_GRANTED. */
@@ -56,6 +60,7 @@ export class Confinement {
       const replaced = new Set(written.map(({ key }) => key));
       const keptBytes = sizeOf(keyValues.filter(({ key }) => !replaced.has(key)));
       if (this.#sizes.fits(prefix, keptBytes + bytes)) continue;
+      this.#quotas.noteRefusal('keys under a prefix', identity.username);
       throw new LatticeError('QUOTA_EXCEEDED', `The keys under ${prefix} would exceed 16 MiB.`, {
         remedy: 'Delete some of them.',
       });
@@ -73,10 +78,12 @@ export class Confinement {
     if (identity?.prefixes === undefined) return grant();
     const prefix = leasesOf(identity);
     if (identity.prefixes.length === 0) throw notGranted(identity, 'leases');
-    if ((await this.#coordinator.range({ prefix }, { ...read, limit: LEASES_MAX - 1 })).hasMore)
+    if ((await this.#coordinator.range({ prefix }, { ...read, limit: LEASES_MAX - 1 })).hasMore) {
+      this.#quotas.noteRefusal('leases of an account', identity.username);
       throw new LatticeError('QUOTA_EXCEEDED', `${identity.username} has ${LEASES_MAX} leases or locks already.`, {
         remedy: 'Release each lock after use.',
       });
+    }
     const lease = await grant();
     await this.#coordinator.put(prefix + lease.id, '', { ...read, leaseId: lease.id });
     return lease;

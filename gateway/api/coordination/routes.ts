@@ -5,7 +5,7 @@ import { quotasOf } from '../../../core/net/http/index.ts';
 import { COORDINATION } from '../../../core/operations/coordination.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
-import { type Act, auditLogLines, checkedAppend } from '../../cluster/audit-log/index.ts';
+import { type Act, AUDIT_LOG_PREFIX, auditLogLines, checkedAppend } from '../../cluster/audit-log/index.ts';
 import { type AuditParts, auditedRequest } from '../audit.ts';
 import { requireOperator, router } from '../router.ts';
 import { Confinement } from './confinement.ts';
@@ -33,7 +33,7 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
     // A HEAD request would hold a watch or read a range for nothing.
     scope.addHook('onRequest', async (request) => void (request.method === 'HEAD' && requireOperator(request)));
     const { coordinator } = agreement;
-    const confined = new Confinement(coordinator);
+    const confined = new Confinement(coordinator, quotasOf(scope));
     const optionsOf = async ({ headers, identity }: FastifyRequest) =>
       confined.ownKey(identity, await changeOptions(coordinator, headers));
     const readOf = ({ headers }: FastifyRequest) => ({ timeoutMs: callOptions(headers).timeoutMs });
@@ -74,7 +74,7 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
       confined.checkRange(identity, wanted.range);
       if (!watches.takeUntilClosed(reply.raw, user)) {
         const what = `This gateway has reached its limit of ${WATCHES_MAX} watches.`;
-        throw new LatticeError('COORDINATION_UNAVAILABLE', what);
+        throw new LatticeError('QUOTA_EXCEEDED', what, { remedy: 'Watch one prefix instead of many keys.' });
       }
       // Returns early if the client left during authentication: no 'close' event would follow to end its watch.
       if (reply.raw.destroyed) return reply.hijack();
@@ -82,7 +82,10 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
       reply.raw.once('close', () => gone.abort());
       return ndjson(watchLines(coordinator, wanted, clock, AbortSignal.any([gone.signal, closing.signal])));
     });
-    route(SITE.auditLog, () => ndjson(auditLogLines(coordinator)));
+    route(SITE.auditLog, (_input, { identity }) => {
+      confined.checkRange(identity, { prefix: AUDIT_LOG_PREFIX });
+      return ndjson(auditLogLines(coordinator));
+    });
     route(COORDINATION.append, async ({ body }, request) =>
       coordinator.transaction(checkedAppend(body), await optionsOf(request)),
     );

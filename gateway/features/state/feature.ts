@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import { assertGranted, mayRead, notGranted, prefixOf } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/base/errors/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
 import { delay } from '../../../core/base/time/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { REPEATED_HEADER } from '../../../core/operations/coordination.ts';
@@ -52,12 +52,15 @@ function serve(app: FastifyInstance, { config, clock, state: { shared } }: Needs
     await loaded();
     return objects.read(name, key);
   });
-  route(STATE.change, async ({ body: { name, change } }, { identity, headers }, reply) => {
+  route(STATE.change, async ({ body: { name, change }, user }, { identity, headers }, reply) => {
     assertGranted(identity, name);
     await loaded();
     // A client that has left has retried elsewhere, and this write could undo its later ones.
     if (reply.raw.destroyed) throw unavailable('was too slow');
-    const counter = objects.change(name, change, prefixOf(identity, name));
+    const counter = await Promise.try(() => objects.change(name, change, prefixOf(identity, name))).catch((error) => {
+      if (codeOf(error) === 'QUOTA_EXCEEDED') quotasOf(app).noteRefusal('shared state', user);
+      throw error;
+    });
     await shared.flushed(SAVE_MS_MAX).catch((cause) => {
       throw new LatticeError('COORDINATION_TIMEOUT', 'This gateway has not saved the change to its disk.', { cause });
     });
