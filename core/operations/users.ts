@@ -18,6 +18,7 @@ const userSchema = z.object({
   ...access,
   username: z.string(),
   role: anyRole,
+  prefixes: z.array(z.string()).readonly().optional().describe('Set if the user is confined to these prefixes.'),
   isSso: z.boolean().optional(),
   invitedUntilMs: z.number().optional().describe('Set until the invitation is accepted.'),
 });

@@ -109,8 +109,11 @@ export async function userAcl(username: string, options: AclOptions & { prefix?:
 
 export async function userList(options: MeshOptions): Promise<number> {
   const listed = await callSite(options, USERS.list, { query: { invited: 'false' } });
-  const users = listed.map(({ username, role, scope }) => ({ username, role, scope }));
-  const rows = users.map((user) => [user.username, accessText(user)]);
+  const users = listed.map(({ username, role, scope, prefixes }) => ({ username, role, scope, prefixes }));
+  const rows = users.map(({ username, prefixes, ...access }) => [
+    username,
+    accessText(access) + (prefixes?.length ? `, prefix ${prefixes.join(' ')}` : ''),
+  ]);
   return printResult(options.json, users, table(['USER', 'ROLE'], rows));
 }
 

@@ -139,7 +139,9 @@ function serve(app: FastifyInstance, site: Given): void {
       accountSite(),
       clock,
       async (editor) => {
-        const all = [...editor.directory.users.keys()].map((username) => userOf(editor, username));
+        const all = [...editor.directory.users].map(
+          ([name, { prefixes }]): ListedUser => ({ ...userOf(editor, name), prefixes }),
+        );
         if (withInvited) all.push(...(await invited(editor).list()));
         return all.sort((a, b) => a.username.localeCompare(b.username));
       },
