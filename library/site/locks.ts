@@ -5,10 +5,13 @@ import { Session } from '../../core/coordination/session.ts';
 import type { Coordinator } from '../../core/coordination/types.ts';
 import type { Link } from './link.ts';
 
+/** How long a try with `timeoutMs: 0` waits for the gateways. */
+const TRY_MS = 15_000;
+
 export interface LockOptions {
   /** How long others wait if this process dies, and how long an outage it survives. At least 1,000. Default: 10,000. */
   ttlMs?: number | undefined;
-  /** Rejects with LOCK_TIMEOUT after this long. Default: no limit, also while the site is down. */
+  /** Rejects with LOCK_TIMEOUT after this long. With 0, it takes only a lock that is free. Default: no limit, also while the site is down. */
   timeoutMs?: number | undefined;
   /** Cancels the wait, which then rejects with the signal's reason. */
   signal?: AbortSignal | undefined;
@@ -44,8 +47,9 @@ export function locksOf(link: Link, coordinator: Coordinator, deps: RecipeDeps):
       throw new LatticeError('USAGE', 'A lock or an election needs a name.');
     const stopped = new AbortController();
     const signal = AbortSignal.any([stopped.signal, link.signal, ...(options.signal ? [options.signal] : [])]);
-    const timeOut = () => stopped.abort(new LatticeError('LOCK_TIMEOUT', `Waited ${timeoutMs} ms for ${name}.`));
-    const timer = timeoutMs === undefined ? undefined : deps.clock.setTimer(timeoutMs, timeOut);
+    const limitMs = timeoutMs === 0 ? TRY_MS : timeoutMs;
+    const timeOut = () => stopped.abort(new LatticeError('LOCK_TIMEOUT', `Waited ${limitMs} ms for ${name}.`));
+    const timer = limitMs === undefined ? undefined : deps.clock.setTimer(limitMs, timeOut);
     let session: Session | undefined;
     const withdraw = link.onClose(() => {
       stopped.abort(new LatticeError('USAGE', 'The client is closed.'));
@@ -55,7 +59,10 @@ export function locksOf(link: Link, coordinator: Coordinator, deps: RecipeDeps):
       for (;;) {
         try {
           session = await retrying(deps, signal, () => Session.open(coordinator, deps, { ttlMs, signal }));
-          const held = await new Lock(session, name, { owner }).acquire({ signal });
+          const held = await new Lock(session, name, { owner }).acquire({
+            signal,
+            ...(timeoutMs === 0 && { timeoutMs }),
+          });
           signal.throwIfAborted();
           return heldOf(held, session, withdraw);
         } catch (error) {

@@ -34,13 +34,18 @@ export interface Tools extends Locks {
 }
 
 export function toolsOf(link: Link): Tools {
-  const caller = new GatewaysCaller({ ...link.account, gateways: link.account.gateways.map(({ http }) => http) }, DEPS);
-  link.signal.addEventListener('abort', () => caller.close());
-  const coordinator = new HttpCoordinator(caller);
+  const target = { ...link.account, gateways: link.account.gateways.map(({ http }) => http) };
+  // A caller queues its changes and fails over as a whole, so each tool has its own. Otherwise a burst of writes would delay a lock's
+  // renewal, and calls that wait for a quorum would block the shared state, or move it to the other side of a partition.
+  const newCaller = (): GatewaysCaller => {
+    const caller = new GatewaysCaller(target, DEPS);
+    link.signal.addEventListener('abort', () => caller.close());
+    return caller;
+  };
   return {
-    kv: kvOf(link, coordinator, DEPS),
-    ...locksOf(link, coordinator, DEPS),
-    state: stateOf(link, new SharedStateClient(caller)),
+    kv: kvOf(link, new HttpCoordinator(newCaller()), DEPS),
+    ...locksOf(link, new HttpCoordinator(newCaller()), DEPS),
+    state: stateOf(link, new SharedStateClient(newCaller())),
     time: ({ signal } = {}) => meshTime(link, signal),
   };
 }

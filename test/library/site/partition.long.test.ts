@@ -48,7 +48,14 @@ it('two clients write on both sides of a partition, and agree afterwards', async
   expect(await valuesOf(minor)).toEqual([101, new Set(['b', 'kept']), new Map([['hive-7', 'later']])]);
 
   // The isolated side has no quorum, so its leader has stepped down.
-  await expect(minor.kv.put('orchard/x', '', { timeoutMs: 300 })).rejects.toThrow();
+  const stop = new AbortController();
+  const stuck = Array.from({ length: 48 }, () =>
+    minor.kv.put('orchard/x', '', { signal: stop.signal, timeoutMs: 600_000 }).catch((error) => error),
+  );
+  // Writes that wait for a quorum do not hold up the shared state.
+  await setB.add('b');
+  stop.abort();
+  expect(new Set(await Promise.all(stuck))).toEqual(new Set([stop.signal.reason]));
   const { held, wasAborted } = await successor;
   expect([wasAborted, held.fencingToken > leader.fencingToken]).toEqual([true, true]);
 

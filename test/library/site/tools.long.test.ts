@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { openSite as openCommands } from '../../../cli/clients/site.ts';
+import { refusalLines } from '../../../cli/views/refusal-lines.ts';
 import { COORDINATION } from '../../../core/operations/coordination.ts';
+import { GATEWAY } from '../../../core/operations/gateway.ts';
+import { SITE } from '../../../core/operations/site.ts';
 import { STATE } from '../../../core/operations/state.ts';
 import { openSite } from '../../../library/site/index.ts';
 import { scratchFolder } from '../../core/base/wal/support.ts';
@@ -22,7 +25,14 @@ let backend: Client;
 let operator: Client;
 
 const addUser = (line: string): Promise<Login> => mesh.node.json(`user add ${line} --all-urls`);
+/** Without the site's CA, since a client that has it also learns the gateway's own address. */
+const through = (port: number): Login => ({
+  username: login.username,
+  password: login.password,
+  apiUrl: `http://127.0.0.1:${port}`,
+});
 const coded = (code: string) => expect.objectContaining({ code });
+const status = async (): Promise<string> => refusalLines([await rawOf().caller.call(GATEWAY.status, {})]).join('\n');
 /** The calls that the library does not offer. */
 const rawOf = (user?: Login) => openCommands({ data: mesh.node.dataDir, json: false }, user);
 async function opened(user: Login): Promise<Client> {
@@ -92,13 +102,48 @@ describe('the KV store', () => {
     stop.abort();
     expect((await next).done).toBe(true);
   });
+
+  it('moves its watches past a gateway that is down', async () => {
+    const { coordinator } = rawOf();
+    const proxy = await FaultProxy.open(Number(new URL(login.apiUrl).port));
+    onTestFinished(() => proxy.close());
+    const client = await opened({ ...through(proxy.port), apiUrls: [login.apiUrl] });
+    await coordinator.put('orchard/moved', '1');
+    const watch = client.kv.watch('orchard/moved');
+    await watch.next();
+    await proxy.close();
+    await coordinator.put('orchard/moved', '2');
+    expect((await watch.next()).value?.value).toBe('2');
+  });
+
+  it('refuses a watch beyond the limit, while locks still change hands', async () => {
+    const [{ caller }, full] = [rawOf(login), new AbortController()];
+    onTestFinished(() => full.abort());
+    const open = () => caller.open(COORDINATION.watch, { query: { key: 'orchard/idle' } }, full.signal);
+    // An earlier watch that is still closing would free a slot later, so all 256 must be these.
+    const streams: Response[] = [];
+    await eventually(async () => {
+      while (streams.length < 256) streams.push(await open());
+    });
+    await expect(backend.kv.watch('orchard/idle').next()).rejects.toEqual(coded('QUOTA_EXCEEDED'));
+    const first = await backend.lock('orchard/unwatched');
+    const second = backend.lock('orchard/unwatched');
+    await eventually(async () =>
+      expect(await Array.fromAsync(backend.kv.list('locks/orchard%2Funwatched/'))).toHaveLength(2),
+    );
+    await mesh.clock.advance(500);
+    await first.release();
+    await using held = await second;
+    expect([held.isHeld(), streams.length]).toEqual([true, 256]);
+  });
 });
 
 describe('a lock', () => {
   it('has one holder at a time, with rising tokens, and fences writes', async () => {
-    const first = await backend.lock('orchard/job', { owner: 'ann' });
+    const first = await backend.lock('orchard/job', { owner: 'ann', timeoutMs: 0 });
     expect(await backend.kv.get(first.key)).toMatchObject({ value: 'ann', revision: first.fencingToken });
-    await expect(operator.lock('orchard/job', { timeoutMs: 200 })).rejects.toEqual(coded('LOCK_TIMEOUT'));
+    for (const timeoutMs of [0, 200])
+      await expect(operator.lock('orchard/job', { timeoutMs })).rejects.toEqual(coded('LOCK_TIMEOUT'));
     const waiting = backend.lock('orchard/job');
     await backend.kv.put('orchard/fenced', 'ann', { lock: first });
     await first.release();
@@ -124,7 +169,7 @@ describe('a lock', () => {
   it('aborts its signal before the next leader starts, and a waiter outlasts its own outage', async () => {
     const proxy = await FaultProxy.open(Number(new URL(login.apiUrl).port));
     onTestFinished(() => proxy.close());
-    const far = await opened({ ...login, apiUrl: `http://127.0.0.1:${proxy.port}`, apiUrls: [] });
+    const far = await opened(through(proxy.port));
     const first = await far.elect('orchard/leader', { ttlMs: 2_000 });
     const second = backend.elect('orchard/leader').then((held) => ({ held, wasAborted: first.signal.aborted }));
     const queued = async () => (await rawOf().coordinator.range({ prefix: 'locks/orchard%2Fleader/' })).keyValues;
@@ -201,12 +246,13 @@ describe('shared state', () => {
 
   it('refuses invalid input, and growth beyond the limit', async () => {
     const [map, value] = [backend.state.map('orchard/big'), 'x'.repeat(65_000)];
-    await expect(backend.state.counter('orchard/n').add(0.5)).rejects.toThrow(/amount/);
+    await expect(backend.state.counter('orchard/n').add(0.5)).rejects.toEqual(coded('REQUEST_INVALID'));
     await expect(map.set('a\u001fb', 1)).rejects.toThrow(/control characters/);
     await expect(map.set('a', undefined)).rejects.toThrow(/value/);
     await expect(map.set('a', value + value)).rejects.toEqual(coded('STATE_VALUE_INVALID'));
     for (let at = 0; at < 16; at++) await map.set(`${at}`, value);
     await expect(map.set('16', value)).rejects.toThrow('orchard/big would exceed 1 MiB.');
+    expect(await status()).toMatch(/limit of shared state: \d+ refused for "backend"/);
     await map.set('0', value.toUpperCase());
     await map.delete('1');
     await map.set('16', value);
@@ -247,6 +293,7 @@ describe('a prefix', () => {
     await expect(coordinator.range({ from: 'orchard/', to: 'z' })).rejects.toEqual(denied);
     await expect(coordinator.delete({ prefix: 'locks/' })).rejects.toEqual(denied);
     await expect(caller.open(COORDINATION.watch, { query: { prefix: '' } }, caller.closed)).rejects.toEqual(denied);
+    await expect(caller.open(SITE.auditLog, {}, caller.closed)).rejects.toEqual(denied);
     await expect(coordinator.compact(1)).rejects.toEqual(coded('OPERATOR_REQUIRED'));
     expect(JSON.stringify(await caller.call(STATE.list, {}))).not.toContain('other/');
   });
@@ -272,12 +319,14 @@ describe('a prefix', () => {
     await fill(0);
     await fill(1);
     await expect(fill(2)).rejects.toEqual(coded('QUOTA_EXCEEDED'));
+    expect(await status()).toMatch(/limit of keys under a prefix: \d+ refused for "backend"/);
     await fill(1);
     await rawOf().coordinator.delete({ prefix: 'orchard/fill/' });
   });
 
   it('works with a scope, and its revocation ends watches without opening other keys', async () => {
     const client = await opened(await addUser('scoped --device hive-* --prefix a/ --prefix b/'));
+    expect(await mesh.node.cli('user list')).toMatch(/^scoped .*, prefix a\/ b\/$/m);
     await client.kv.put('b/x', '1');
     const watch = client.kv.watch('b/');
     await watch.next();
