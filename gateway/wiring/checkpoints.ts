@@ -5,7 +5,6 @@ import type { RecordBuffer } from '../pipeline/buffer/index.ts';
 import { BufferHold, type GatewayProgress, PROGRESS_FILE, ProgressSaver } from '../pipeline/checkpoint/index.ts';
 import type { Intake } from '../pipeline/ingest/index.ts';
 import type { Replicator } from '../pipeline/replication/index.ts';
-import type { ReadingStream } from '../pipeline/stream.ts';
 import { PACES } from './paces.ts';
 import type { ReadingsOptions } from './readings-options.ts';
 
@@ -19,7 +18,7 @@ interface Parts {
   buffer: RecordBuffer;
   intake: Intake;
   replicator: Replicator;
-  stream: ReadingStream;
+  heldPosition: () => number;
   /** Called just before the progress is read. */
   beforeSave: () => void;
   hasFault: () => boolean;
@@ -78,7 +77,7 @@ export class Checkpoints {
   }
 
   #currentProgress(): GatewayProgress {
-    const { intake, replicator, stream, beforeSave } = this.#parts;
+    const { intake, replicator, heldPosition, beforeSave } = this.#parts;
     const { dedupIndex, tally, touched, delivery } = this.#options.recovered;
     beforeSave();
     this.#last = {
@@ -94,7 +93,7 @@ export class Checkpoints {
       written: { ...tally.written },
       unnumbered: { ...tally.unnumbered },
       touched: touched.snapshot(),
-      delivery: delivery.snapshot(stream.position),
+      delivery: delivery.snapshot(heldPosition()),
     };
   }
 }

@@ -62,8 +62,13 @@ export interface Running {
   provides?: { [Name in keyof Provided]?: Provided[Name] | undefined };
   /** Registers HTTP routes. The gateway has authenticated a request before it reaches them. */
   routes?(app: FastifyInstance): void;
-  /** Called with the readings from index `from` up to `to`, once they are buffered. Must not block, throw or keep the batch. */
-  observe?(batch: ReadingBatch, from: number, to: number): void;
+  /**
+   * Called with the readings from index `from` up to `to`, once they are buffered, the last of them at `position`. Must not block, throw
+   * or keep the batch.
+   */
+  observe?(batch: ReadingBatch, from: number, to: number, position?: number): void;
+  /** The first buffer position whose readings the feature must observe again after a crash or a failover. The feed's cursors wait for it. */
+  heldPosition?(): number;
   /** Called with a reading that cannot be stored now. `observe` gets it too if it is stored later. */
   observeUnstored?(batch: ReadingBatch, index: number): void;
   /**

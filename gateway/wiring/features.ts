@@ -51,8 +51,12 @@ export class Features {
     return this.with('hasRules').some((each) => each.hasRules());
   }
 
-  observe(batch: ReadingBatch, from: number, to: number): void {
-    for (const running of this.#observers) running.observe(batch, from, to);
+  observe(batch: ReadingBatch, from: number, to: number, position?: number): void {
+    for (const running of this.#observers) running.observe(batch, from, to, position);
+  }
+
+  heldPosition(): number {
+    return Math.min(...this.with('heldPosition').map((each) => each.heldPosition()));
   }
 
   /**

@@ -108,7 +108,7 @@ export class Readings {
       buffer,
       intake,
       replicator,
-      stream: this.live.stream,
+      heldPosition: () => this.#heldPosition(),
       beforeSave: () => this.feed.settle(),
       hasFault: () => this.fault !== undefined,
     });
@@ -164,8 +164,9 @@ export class Readings {
         onProvisional: (origin, taken) => this.retimer.keep(origin, taken),
         onBuffered: (batch, from, to) => {
           devices.gatherer?.noteBatch(batch, from, to);
-          this.live.stream.note(batch, from, to, this.intake.takenPosition - 1);
-          features?.observe(batch, from, to);
+          const position = this.intake.takenPosition - 1;
+          this.live.stream.note(batch, from, to, position);
+          features?.observe(batch, from, to, position);
         },
         onUnstored: (batch, index) => {
           for (const each of features?.with('observeUnstored') ?? []) each.observeUnstored(batch, index);
@@ -177,6 +178,11 @@ export class Readings {
       },
       recovered.takenPosition,
     );
+  }
+
+  /** After a crash, the readings from this buffer position on must be read from the feed again. */
+  #heldPosition(): number {
+    return Math.min(this.live.stream.position, this.#options.features?.heldPosition() ?? Number.POSITIVE_INFINITY);
   }
 
   #createMaintenance(): BufferMaintenance {
@@ -244,7 +250,7 @@ export class Readings {
           this.replicator.positionInOnline(config.replication.awaitOnline ? asked : 0),
           buffer.log.durablePosition,
           this.retimer.syncedPosition,
-          this.live.stream.position,
+          this.#heldPosition(),
           options.declarations?.replicatedPosition ?? Number.POSITIVE_INFINITY,
         ),
       save: () => this.checkpoints.save(),

@@ -1,10 +1,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';
+import { InboxWriter } from '../../gateway/features/alerts/evaluation/inbox-writer.ts';
 import { defineDevice, connect as run } from '../../library/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestSite } from '../support/in-process/index.ts';
@@ -90,4 +91,22 @@ it('sends what a definition emits', async () => {
   const dryRun = 'alert add tried --dry-run --device gate --when tamper==true';
   await soon(async () => expect((await site.node.json(dryRun)).firings).toBe(2));
   expect(await cli('device show gate')).toMatch(/^tamper +– +event$/m);
+});
+
+it('notifies after a restart the events that had not reached the KV store', async () => {
+  const topic = 'mesh/v1/home/safe/state';
+  await publish(topic, { door: 'shut', weight: 1 });
+  await soon(() => shown('safe'));
+  await cli('metric set safe door --kind event');
+  await cli('alert add forced --device safe --when', 'door != shut');
+  const flush = vi.spyOn(InboxWriter.prototype, 'flush').mockResolvedValue();
+  onTestFinished(() => flush.mockRestore());
+  await publish(topic, { door: 'forced', boot: 'a', seq: 1 }, { door: 'drilled' }, { weight: 2 });
+  await soon(async () => expect((await shown('safe')).metrics).toEqual({ weight: 2 }));
+  // Long enough for the readings to be stored, and for a commit of the feed's cursors.
+  await site.clock.advance(20_000, { stepMs: 1_000 });
+  await site.node.interrupt();
+  flush.mockRestore();
+  await site.node.up();
+  await soon(async () => expect(await history('forced')).toHaveLength(2));
 });

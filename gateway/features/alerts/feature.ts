@@ -80,8 +80,9 @@ export const alerts = defineFeature({
       provides: { alerts: service },
       routes: (app) => alertRoutes(app, service, site.devices.inPath, site),
       sections: alertSections(service, site),
-      observe(batch, from, to) {
-        engine.watcher.noteEvents(batch, from, to);
+      heldPosition: () => engine.heldPosition(),
+      observe(batch, from, to, position) {
+        engine.watcher.noteEvents(batch, from, to, position);
         engine.excursions.note(batch, from, to);
         if (engine.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, from, to, anomalies);
         else anomalies.noteBatch(batch, from, to);

@@ -12,7 +12,7 @@ import { noDataFindings } from '../delivery/findings.ts';
 import { Heartbeat } from '../delivery/heartbeat.ts';
 import { alarmsAfterMove } from '../delivery/new-recipients.ts';
 import { AlertSource } from '../delivery/source.ts';
-import { InboxWriter, inboxWrite } from '../evaluation/inbox-writer.ts';
+import { HOLD_MS_MAX, type Hold, InboxWriter, inboxWrite } from '../evaluation/inbox-writer.ts';
 import { Overflow } from '../evaluation/overflow.ts';
 import { Watcher } from '../evaluation/watcher.ts';
 import { breachesOfMerge, breachesOfMove, type FactChange } from '../no-data/lost-coverage.ts';
@@ -229,6 +229,14 @@ export class Engine {
     });
     for (const part of [this.reporter, this.rounds, this.#announcer]) part.start();
     if (alongside !== undefined) loops.add(alongside(this));
+  }
+
+  /** The buffer position of the first event whose notification a crash would still lose. */
+  heldPosition(): number {
+    const { clock, writer } = this.#parts;
+    const isRecent = ({ sinceMs }: Hold): boolean => Math.abs(clock.wallMs() - sinceMs) < HOLD_MS_MAX;
+    const firsts = [this.watcher.earlyHolds(), writer.holds.values()].map((holds) => holds.find(isRecent));
+    return Math.min(...firsts.map((hold) => hold?.position ?? Number.POSITIVE_INFINITY));
   }
 
   /** Idempotent. Call it after ingestion stops and before consensus does. */

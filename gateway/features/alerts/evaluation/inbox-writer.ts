@@ -9,6 +9,15 @@ const BATCH_MAX = { observations: 1_000, rules: 100, bytes: 200_000 };
 /** Writing pauses when a rule has this many entries that the leader has not consumed, so that the KV store does not fill up. */
 const INBOX_RULE_ENTRIES_MAX = 200;
 
+/** A broker with a full disk needs the feed's cursors to free space, so an event holds them back for at most this long. */
+export const HOLD_MS_MAX = 300_000;
+
+/** Keeps the feed's cursors before an event's reading, so that it is read again if this gateway fails before the event is notified. */
+export interface Hold {
+  position: number;
+  sinceMs: number;
+}
+
 interface Queued {
   rule: Rule;
   observation: Observation;
@@ -44,6 +53,8 @@ export class InboxWriter {
   batches = 0;
   /** By device and rule name: the latest observation that the replicated alert state does not reflect yet. */
   readonly inFlight = new Map<string, Map<string, Queued>>();
+  /** Of the occurrences that the leader has yet to apply, oldest first. */
+  readonly holds = new Map<Queued, Hold>();
   readonly #options: InboxWriterOptions;
   #queue: Queued[] = [];
   #writing: Batch | undefined;
@@ -63,13 +74,14 @@ export class InboxWriter {
   }
 
   /** Returns false if the queue is full. */
-  add(rule: Rule, observation: Observation): boolean {
+  add(rule: Rule, observation: Observation, hold?: Hold): boolean {
     if (this.#queue.length >= QUEUE_MAX) {
       this.discarded++;
       return false;
     }
     const queued = { rule, observation };
     this.#queue.push(queued);
+    if (hold !== undefined) this.holds.set(queued, hold);
     if (observation.occurrence === undefined)
       this.inFlight.getOrInsertComputed(observation.device, () => new Map()).set(rule.name, queued);
     if (this.#queue.length === 1) this.#options.onQueued();
@@ -116,6 +128,7 @@ export class InboxWriter {
       batch.items = batch.items.filter((queued) => {
         const { rule, observation } = queued;
         if (mirror.inbox.get(rule.name)?.has(keyOf(queued, batch))) return true;
+        this.holds.delete(queued);
         const rules = this.inFlight.get(observation.device);
         if (rules?.get(rule.name) === queued) rules.delete(rule.name);
         if (rules?.size === 0) this.inFlight.delete(observation.device);

@@ -63,7 +63,7 @@ import { ReportingLog, type ReportingStore } from '../no-data/reporting-log.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 import { MOVE_MS } from '../state/moves.ts';
-import type { InboxWriter } from './inbox-writer.ts';
+import type { Hold, InboxWriter } from './inbox-writer.ts';
 import type { Overflow } from './overflow.ts';
 import { type Field, metricsOf, Watched, type WatchedOptions } from './watched.ts';
 
@@ -98,6 +98,7 @@ interface Occurrence {
   atMs: number;
   metrics: Values['metrics'];
   events: string[];
+  hold: Hold | undefined;
 }
 
 type Moment = Pick<Observation, 'atMs' | 'isLate'>;
@@ -357,13 +358,15 @@ export class Watcher {
    * Reports each event that meets a rule. Call it with the readings that are no retries. The feed of latest values would not do, since it
    * skips all but the newest reading of a backlog.
    */
-  noteEvents(batch: ReadingBatch, from: number, to: number): void {
+  noteEvents(batch: ReadingBatch, from: number, to: number, position?: number): void {
     if (this.#rules() === 'none') return;
     const lacksRules = this.#lacksRules;
     for (let index = from; index < to; index++) {
-      // The feed has shown which fields are events, unless the reading is history or the rules were unknown.
-      const isUnseen = lacksRules || batch.has(index, FLAGS.history);
-      if (!(this.#hasEvents || isUnseen) || batch.has(index, FLAGS.known | FLAGS.removed | FLAGS.unheard)) continue;
+      // The feed has shown which fields are events, unless the reading is history or read again, or the rules were unknown.
+      const isUnseen = lacksRules || batch.has(index, FLAGS.history | FLAGS.known | FLAGS.inherited);
+      if (!(this.#hasEvents || isUnseen) || batch.has(index, FLAGS.removed | FLAGS.unheard)) continue;
+      // A known reading with a sequence number is read again after a crash or a failover, and may not have been notified.
+      if (batch.has(index, FLAGS.known) && (batch.boot[index] === NONE || batch.seq[index] === NONE)) continue;
       const { device: row, series } = batch.shapes[index] as Shape;
       const { device, site } = row;
       const known = isUnseen ? undefined : this.#devices.get(device)?.fields;
@@ -374,13 +377,19 @@ export class Watcher {
       const events = Object.keys(metrics).filter((name) => isEvent(entry, name) && isOccurrence(metrics[name] ?? null));
       const atMs = Math.min(takenMsOf(batch, index), batch.receivedMs[index] as number);
       const id = `${batch.tsMs[index]} ${batch.tieBreak[index]} ${batch.seq[index]}`;
-      if (!lacksRules) this.#occur({ device, id, atMs, metrics, events });
+      const hold = position === undefined ? undefined : { position, sinceMs: this.#nowMs };
+      if (!lacksRules) this.#occur({ device, id, atMs, metrics, events, hold });
       else if (this.#earlyEvents.length >= EARLY_EVENTS_MAX) this.#options.writer.discarded++;
-      else this.#earlyEvents.push({ device, id, atMs, metrics, events });
+      else this.#earlyEvents.push({ device, id, atMs, metrics, events, hold });
     }
   }
 
-  #occur({ device, id, atMs, metrics, events }: Occurrence): void {
+  /** The holds of the events that wait for the rules, oldest first. */
+  earlyHolds(): IteratorObject<Hold> {
+    return this.#earlyEvents.values().flatMap(({ hold }) => (hold ? [hold] : []));
+  }
+
+  #occur({ device, id, atMs, metrics, events, hold }: Occurrence): void {
     const { site, directory, devices, writer } = this.#options;
     if (this.#nowMs - atMs > EVENT_AGE_MS_MAX) return;
     const entry = this.#entryOf(device) ?? {};
@@ -409,7 +418,7 @@ export class Watcher {
         const causes = verdict.causes.filter(({ samples }) => samples.some(({ metric }) => events.includes(metric)));
         if (verdict.level !== 'breach' || causes.length === 0) continue;
         const seen = this.#valuesOf(condition, subject, subject, latest, verdict);
-        writer.add(rule, { device: subject, level: 'breach', atMs, occurrence: id, ...seen });
+        writer.add(rule, { device: subject, level: 'breach', atMs, occurrence: id, ...seen }, hold);
       }
     }
   }
