@@ -6,8 +6,8 @@ import * as protocol from '../protocol/index.ts';
 import { UNIT_SYSTEMS } from '../protocol/units/index.ts';
 
 /*
- * The state section is the part of a node's request that describes its site to the hub, as a map of JSON items: `alert/ID`, `device/NAME`
- * and `about`. The node sends the changed items, and the hub acknowledges with a digest of its copy of the map. If the node's own digest
+ * The state section is the part of a node's request that describes its site to the hub, as a map of JSON items: `alert/ID`, `event/ID`,
+ * `device/NAME` and `about`. The node sends the changed items, and the hub acknowledges with a digest of its copy of the map. If the node's own digest
  * differs, it resends the map one key range at a time. Each range replaces only its own keys, so the hub never has to clear its copy.
  */
 
@@ -67,6 +67,8 @@ export const ITEMS = {
     /** The alert's text in each unit system where it differs from `text`, such as with °F for °C. */
     texts: z.partialRecord(z.enum(UNIT_SYSTEMS), text).optional(),
   }),
+  /** One of the site's latest notifications of an event. `atMs` is when the site queued it. */
+  event: z.object({ atMs: timeMs, severity: z.enum(ALERT_SEVERITIES), text }),
   device: z.object({
     state: z.enum(['online', 'silent', 'offline']),
     staleAfterMs: timeMs,

@@ -105,6 +105,8 @@ export interface SiteContact {
    */
   alerts(): {
     firing: ReadonlyMap<string, Omit<SiteAlert, 'state'>>;
+    /** The site's latest notifications of events, by id. */
+    events: [string, Pick<SiteAlert, 'severity' | 'text'> & { atMs: number }][];
     /** The ids of the alerts that the site sent, but the hub could not parse. */
     unreadable: string[];
     generation: number;

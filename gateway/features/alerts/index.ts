@@ -9,5 +9,5 @@ export { deviceWarnings } from './setup/warnings.ts';
 export { completeSinceMs, deviceLog, eventsOf, isRecorded } from './state/device-log.ts';
 export { batteryOf, listBatteries } from './views/batteries.ts';
 export { checksOn, limitChecks } from './views/metric-alerts.ts';
-export { deviceLabel } from './views/plain-words.ts';
+export { deviceLabel, plainWords } from './views/plain-words.ts';
 export { activeAlerts, activeText } from './views/views.ts';

@@ -146,6 +146,7 @@ export class SiteDirectory {
     else if (!this.#statelessMs.has(member.name)) this.#statelessMs.set(member.name, nowMs);
     return {
       firing: new Map(all.flatMap((node) => nodes.alertsOf(node))),
+      events: all.flatMap((node) => nodes.eventsOf(node)),
       unreadable: all.flatMap((node) => nodes.unreadableAlertsOf(node)),
       statelessMs: nowMs - (this.#statelessMs.get(member.name) ?? nowMs),
       generation: past.head(member.name)?.generation ?? 0,

@@ -43,6 +43,7 @@ export interface NodeState {
   wholeMs: number | undefined;
   /** The node's alerts, cached once they have been parsed. */
   alerts?: [string, Item<'alert'>][] | undefined;
+  events?: [string, Item<'event'>][] | undefined;
   unreadableAlerts?: string[] | undefined;
   /** Increases whenever one of the items that the node reports, such as a device or an alert, changes. */
   revision: number;
@@ -72,7 +73,7 @@ export class NodeStates {
   }
 
   /** A node's valid items of one kind, by name. */
-  *items<Kind extends 'alert' | 'device'>(of: NodeState, kind: Kind): Generator<[string, Item<Kind>]> {
+  *items<Kind extends 'alert' | 'event' | 'device'>(of: NodeState, kind: Kind): Generator<[string, Item<Kind>]> {
     for (const [key, [, json]] of this.#saved(of.site, of.node))
       if (json && key.startsWith(`${kind}/`))
         yield [key.slice(kind.length + 1), migrateSiteItem(kind, JSON.parse(json))];
@@ -81,6 +82,11 @@ export class NodeStates {
   alertsOf(node: NodeState): [string, Item<'alert'>][] {
     node.alerts ??= [...this.items(node, 'alert')];
     return node.alerts;
+  }
+
+  eventsOf(node: NodeState): [string, Item<'event'>][] {
+    node.events ??= [...this.items(node, 'event')];
+    return node.events;
   }
 
   unreadableAlertsOf(of: NodeState): string[] {
@@ -194,6 +200,7 @@ export class NodeStates {
       figures: read(FIGURES),
       wholeMs: read(WHOLE),
       alerts: changed.startsWith(ITEM) ? undefined : known?.alerts,
+      events: changed.startsWith(ITEM) ? undefined : known?.events,
       unreadableAlerts: changed.startsWith(ITEM) ? undefined : known?.unreadableAlerts,
       revision: known && !changed.startsWith(ITEM) ? known.revision : ++this.#revision,
     });
@@ -202,7 +209,7 @@ export class NodeStates {
 
 function validated(key: string, value: unknown): Saved {
   const [[kind, name = ''], json] = [key.split('/'), JSON.stringify(value)];
-  const isKnown = key === 'about' || ((kind === 'alert' || kind === 'device') && isMeshName(name));
+  const isKnown = key === 'about' || (['alert', 'event', 'device'].includes(kind) && isMeshName(name));
   const fits = isKnown && Buffer.byteLength(json) <= STATE_LIMITS.itemBytes;
   const item = fits ? ITEMS[kind as keyof typeof ITEMS].safeParse(value).data : undefined;
   return [hashOf(key, json), item ? JSON.stringify(item) : ''];

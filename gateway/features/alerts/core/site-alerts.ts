@@ -15,6 +15,18 @@ export interface SiteAlertsView {
   toldOfSilence?: (rule: Rule, site: string) => number;
 }
 
+const severitiesOf = (rule: Rule) => ALERT_SEVERITIES.slice(0, ALERT_SEVERITIES.indexOf(severityOf(rule)) + 1);
+
+/** The events that a `site alert` rule passes on, with the key `SITE/ID`. A site keeps listing an event, so the caller drops repeats. */
+export function siteEvents(rule: Rule, view: SiteAlertsView): Observation[] {
+  const severities = severitiesOf(rule);
+  return [...(view.sites?.() ?? [])].flatMap(([name, contact]) =>
+    (selects(rule.selector, name) ? contact.alerts().events : [])
+      .filter(([, { severity, atMs }]) => severities.includes(severity) && atMs >= rule.createdAtMs)
+      .map(([id, { text: detail, ...rest }]) => ({ device: `${name}/${id}`, level: 'breach', occurrence: id, detail, ...rest })),
+  );
+}
+
 /**
  * Evaluates `site alert`. Each alert of a site becomes an alert at the hub, with the key `SITE/ID`, timed from when the hub learns of it.
  * It recovers only when the branch (the installation or restored copy of the site) that last reported it is in contact and no longer lists
@@ -26,7 +38,7 @@ export function siteAlerts(rule: Rule, alerts: Alerts, view: SiteAlertsView, atM
   const observations: Observation[] = [];
   const open = new Map([...alerts].filter(([, { phase }]) => phase !== 'over'));
   const bySite = Map.groupBy(open, ([key]) => subjectOf(key).device);
-  const severities = ALERT_SEVERITIES.slice(0, ALERT_SEVERITIES.indexOf(severityOf(rule)) + 1);
+  const severities = severitiesOf(rule);
   for (const name of new Set([...sites.keys(), ...bySite.keys()])) {
     const [known, contact] = [bySite.get(name) ?? [], selects(rule.selector, name) ? sites.get(name) : undefined];
     if (contact === undefined) {

@@ -92,10 +92,11 @@ export function step(
 }
 
 /** An event's only transition. Nobody can acknowledge it, so it reaches the escalation contacts at once. */
-export function occurred(rule: Rule, { device, atMs, value, detail, cause, occurrence }: Observation): Transition {
+export function occurred(rule: Rule, seen: Observation): Transition {
+  const { device, atMs, value, detail, cause, severity, occurrence } = seen;
   const [isMuted, escalatedMs] = [isSilenced(rule, device, atMs), Number.POSITIVE_INFINITY];
   const alert: Alert = { phase: 'firing', sinceMs: atMs, lastMs: atMs, value, detail, cause, isMuted, escalatedMs };
-  return { ...transition('firing', atMs, [[device, alert]]), occurrence };
+  return { ...transition('firing', atMs, [[device, severity ? { ...alert, severity } : alert]]), occurrence };
 }
 
 /** Whether an alert has ended, and only its event is still due. */

@@ -1,5 +1,6 @@
 import { codeOf } from '../../../../core/base/errors/index.ts';
 import type { ClockStep } from '../../../../core/base/time/index.ts';
+import { ALERT_HISTORY_MAX } from '../../../../core/protocol/alerts/alert-rules.ts';
 import { type Audience, hasNoRecipient } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
@@ -23,6 +24,7 @@ import {
   type EditSources,
   endAll,
   isAboutDevices,
+  keyOf,
   notificationOf,
   type Observation,
   occurred,
@@ -38,6 +40,7 @@ import {
   type Transition,
 } from '../core/index.ts';
 import type { Step } from '../core/machine.ts';
+import { siteEvents } from '../core/site-alerts.ts';
 import { archivedOf } from '../past/archive.ts';
 import { type Directory, placeOf } from '../state/directory.ts';
 import type { Mirror, RuleState } from '../state/mirror.ts';
@@ -106,6 +109,8 @@ export class Evaluator {
     for (const name of names) {
       if (mirror.inbox.get(name)?.entries().some(hasOccurrence))
         await committer.commit((head) => this.#notifyOccurrences(name, head), signal);
+      if (site !== undefined && mirror.rules.get(name)?.condition.kind === 'site alert')
+        await committer.commit((head) => this.#passOnEvents(name, site, head), signal);
       await committer
         .commit((head) => this.#step(name, head, site, isSettled), signal)
         .catch((error: unknown) => {
@@ -136,6 +141,22 @@ export class Evaluator {
       writes.push(left.length > 0 ? put(key, { ruleId, observations: left }) : { op: 'delete', range: { key } });
     }
     return writes;
+  }
+
+  /** At a hub, notifies the sites' events that the history lacks. One that is older than a full history may have been trimmed from it. */
+  #passOnEvents(name: string, site: SiteView, head: Head): Operation[] {
+    const { mirror, nowMs, isMine } = this.#options;
+    const rule = mirror.rules.get(name);
+    const listed = rule ? siteEvents(rule, site) : [];
+    if (rule === undefined || listed.length === 0) return [];
+    const history = [...mirror.events.values()];
+    const trimmedMs = history.at(-ALERT_HISTORY_MAX)?.queuedMs ?? 0;
+    const sent = new Set(history.flatMap(({ notification: each }) => (each.rule === name ? keyOf(each) : [])));
+    return listed
+      .filter(({ device, atMs }) => atMs > trimmedMs && sent.size < sent.add(device).size && isMine(rule, device))
+      .sort((a, b) => a.atMs - b.atMs)
+      .slice(0, OCCURRENCES_MAX)
+      .flatMap((each) => this.record(rule, occurred(rule, { ...each, atMs: Math.min(each.atMs, nowMs()) }), head));
   }
 
   #step(name: string, head: Head, site: SiteView | undefined, isSettled: boolean): Operation[] {

@@ -7,10 +7,12 @@ import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isHeldState } from '../../../devices/registry/quantity.ts';
 import { factsOf } from '../../../history/index.ts';
 import type { Needs } from '../../../wiring/index.ts';
-import { type AlertService, activeAlerts, activeText } from '../../alerts/index.ts';
+import { type AlertService, activeAlerts, activeText, plainWords } from '../../alerts/index.ts';
+import { severityOf } from '../../alerts/core/index.ts';
 import { deviceAtHub } from '../device-name.ts';
 
 const VALUE_FRESH_MS = 300_000;
+const EVENTS_MAX = 50;
 
 /** A key and its JSON, which is undefined if the item is invalid. */
 export type Encoded = [key: string, json: string | undefined];
@@ -38,6 +40,19 @@ export function alertItems({ state: mirror, naming: directory }: AlertService, {
     const id = hash('sha256', JSON.stringify([rule, device, metric, isMissing]), 'base64url').slice(0, 12);
     // An invalid alert is sent as `{}`. If it were omitted, the hub would conclude that the alert has ended.
     return [`alert/${id}`, JSON.stringify(ITEMS.alert.safeParse(item).data ?? {})];
+  });
+}
+
+/** The latest notifications of events. They stay listed, so that the hub gets those that occurred while it was unreachable. */
+export function eventItems({ state: mirror, naming }: AlertService): Encoded[] {
+  const sent = [...mirror.events.values()].flatMap(({ notification, isSilenced, queuedMs }) => {
+    const rule = notification.isEvent && !isSilenced ? mirror.rules.get(notification.rule) : undefined;
+    return rule && rule.condition.kind !== 'site alert' ? { notification, rule, atMs: Math.floor(queuedMs) } : [];
+  });
+  return sent.slice(-EVENTS_MAX).map(({ notification, rule, atMs }) => {
+    const text = withoutUrls(plainWords(notification, naming, 'metric').text);
+    const id = hash('sha256', notification.id, 'hex').slice(0, 16);
+    return [`event/${id}`, JSON.stringify(ITEMS.event.safeParse({ atMs, severity: severityOf(rule), text }).data)];
   });
 }
 

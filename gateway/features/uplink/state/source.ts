@@ -12,7 +12,7 @@ import type { HistorySource } from '../history/source.ts';
 import type { ReadingsSource } from '../readings/source.ts';
 import { INTERVALS } from '../send-loop.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
-import { alertItems, deviceItems, type Encoded } from './items.ts';
+import { alertItems, deviceItems, type Encoded, eventItems } from './items.ts';
 import { problemsOf } from './problems.ts';
 import { HubClock } from './state-clock.ts';
 
@@ -56,7 +56,7 @@ export class StateSource implements Source {
     const [atMs, heartbeatMs] = [site.clock.monotonicMs(), INTERVALS.heartbeat * intervalMs];
     if (atMs - this.#devices.atMs >= Math.min(intervalMs / 2, CACHED_MS_PER_DEVICE * this.#devices.items.length))
       this.#devices = { atMs, items: await deviceItems(site) };
-    const items = this.#limited([...alertItems(service, site), ...this.#devices.items]);
+    const items = this.#limited([...alertItems(service, site), ...eventItems(service), ...this.#devices.items]);
     const [figures, status] = [this.#figures(), await site.status()];
     const found = (await problemsOf(site, status)).slice(0, STATE_LIMITS.problems);
     const isSame = JSON.stringify(figures) === JSON.stringify(sent.figures);
@@ -110,7 +110,7 @@ export class StateSource implements Source {
     // Includes the last alert event's sequence number, since without a quorum alerts can change while the KV revision does not.
     const version = `${service?.state.revision} ${service?.state.head.sequence}`;
     if (service === undefined || version === this.#watched.version) return;
-    const alerts = JSON.stringify(alertItems(service, this.#site));
+    const alerts = JSON.stringify([alertItems(service, this.#site), eventItems(service)]);
     if (alerts !== this.#watched.alerts) this.#context.wake();
     this.#watched = { version, alerts };
   }

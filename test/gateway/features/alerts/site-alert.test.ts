@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { alertItems } from '../../../../gateway/features/uplink/state/items.ts';
+import { alertItems, eventItems } from '../../../../gateway/features/uplink/state/items.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 import { TestHub } from '../hub/directory-fixture.ts';
 import { Site } from './site.ts';
@@ -156,4 +156,28 @@ it('leaves a silent site to `site silent` only for the destinations of that rule
   await site.pass(50_000);
   await expect.poll(() => hooks[0]!.states).toContain('firing');
   expect(hooks[1]!.states).toEqual([]);
+});
+
+it('passes on each event once, at once and with no all-clear, also through a restart', async () => {
+  const { site, hub } = await start({ forMs: 60_000 });
+  const blank = { site: 'home', device: 'hive', availability: undefined, meta: undefined, metrics: {} };
+  site.devices.set('hive', { ...blank, roles: { event: 'event' } });
+  await site.add({ name: 'swarm', when: 'event == swarm' });
+  await site.add({ name: 'minor', when: 'event == swarm', severity: 'info' });
+  const report = () => {
+    const items = eventItems(site.service).map(([key, json]) => [key, JSON.parse(json!)]);
+    for (const node of ['a', 'b']) hub.report('shop', Object.fromEntries(items), node);
+    return site.pass(10_000);
+  };
+  for (const _ of [1, 2]) {
+    site.send('hive', { event: 'swarm' });
+    await site.pass(1_000);
+    await report();
+  }
+  await site.kill('gateway-1');
+  site.boot('gateway-1');
+  await site.pass(10_000);
+  await report();
+  const passedOn = { state: 'firing', isEvent: true, severity: 'critical', summary: 'At shop: hive: Event was swarm' };
+  expect(site.sent.filter(({ rule }) => rule === 'rule')).toMatchObject([passedOn, passedOn]);
 });
