@@ -106,7 +106,7 @@ export interface SiteContact {
   alerts(): {
     firing: ReadonlyMap<string, Omit<SiteAlert, 'state'>>;
     /** The site's latest notifications of events, by id. */
-    events: [string, Pick<SiteAlert, 'severity' | 'text'> & { atMs: number }][];
+    events: [string, { atMs: number; severity: NonNullable<SiteAlert['severity']>; text: string }][];
     /** The ids of the alerts that the site sent, but the hub could not parse. */
     unreadable: string[];
     generation: number;

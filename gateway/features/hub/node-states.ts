@@ -209,7 +209,7 @@ export class NodeStates {
 
 function validated(key: string, value: unknown): Saved {
   const [[kind, name = ''], json] = [key.split('/'), JSON.stringify(value)];
-  const isKnown = key === 'about' || (['alert', 'event', 'device'].includes(kind) && isMeshName(name));
+  const isKnown = key === 'about' || ((kind === 'alert' || kind === 'event' || kind === 'device') && isMeshName(name));
   const fits = isKnown && Buffer.byteLength(json) <= STATE_LIMITS.itemBytes;
   const item = fits ? ITEMS[kind as keyof typeof ITEMS].safeParse(value).data : undefined;
   return [hashOf(key, json), item ? JSON.stringify(item) : ''];

@@ -23,7 +23,13 @@ export function siteEvents(rule: Rule, view: SiteAlertsView): Observation[] {
   return [...(view.sites?.() ?? [])].flatMap(([name, contact]) =>
     (selects(rule.selector, name) ? contact.alerts().events : [])
       .filter(([, { severity, atMs }]) => severities.includes(severity) && atMs >= rule.createdAtMs)
-      .map(([id, { text: detail, ...rest }]) => ({ device: `${name}/${id}`, level: 'breach', occurrence: id, detail, ...rest })),
+      .map(([id, { text: detail, ...rest }]) => ({
+        device: `${name}/${id}`,
+        level: 'breach',
+        occurrence: id,
+        detail,
+        ...rest,
+      })),
   );
 }
 

@@ -21,6 +21,7 @@ import {
   correctedMsOf,
   type DeviceRow,
   FLAGS,
+  NONE,
   type ReadingBatch,
   type Shape,
   takenMsOf,

@@ -7,8 +7,8 @@ import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isHeldState } from '../../../devices/registry/quantity.ts';
 import { factsOf } from '../../../history/index.ts';
 import type { Needs } from '../../../wiring/index.ts';
-import { type AlertService, activeAlerts, activeText, plainWords } from '../../alerts/index.ts';
 import { severityOf } from '../../alerts/core/index.ts';
+import { type AlertService, activeAlerts, activeText, plainWords } from '../../alerts/index.ts';
 import { deviceAtHub } from '../device-name.ts';
 
 const VALUE_FRESH_MS = 300_000;
