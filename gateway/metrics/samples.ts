@@ -25,6 +25,7 @@ const FRESH_MS = 10_000;
 
 export interface SampleLeaves {
   isFresh(input: Input, ageMs: number): boolean;
+  isEvent(input: Input): boolean;
   /** Converts a value that was received at `seenMs` to the calibration at `atMs`. */
   recalibrated(input: Input, value: number, seenMs: number, atMs: number): number;
   get(key: string, leaf: string): unknown;
@@ -122,6 +123,8 @@ export class Samples {
   }
 
   #fresh(input: Input, [value]: Sample, ageMs: number, maxAgeMs: number | undefined): Value {
+    // Outside its own reading an event is an empty text: it equals no other text and is no number, but its windows still have a value.
+    if (this.#leaves.isEvent(input)) return '';
     const isFresh =
       maxAgeMs === undefined ? ageMs <= FRESH_MS || this.#leaves.isFresh(input, ageMs) : ageMs <= maxAgeMs;
     return isFresh ? (value ?? undefined) : undefined;

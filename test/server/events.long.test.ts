@@ -110,3 +110,20 @@ it('notifies after a restart the events that had not reached the KV store', asyn
   await site.node.up();
   await soon(async () => expect(await history('forced')).toHaveLength(2));
 });
+
+it("removes Home Assistant's sensor of a metric that becomes an event", async () => {
+  const client = await connect(site.node, site.node.endpoints, { keepalive: 0 });
+  onTestFinished(() => client.endAsync());
+  const [sensors, states] = [[] as string[][], [] as object[]];
+  client.on('message', (topic, payload) => {
+    const json = JSON.parse(String(payload));
+    if (topic.endsWith('/state')) states.push(json);
+    else sensors.push(Object.entries(json.cmps).map(([name, { p, uniq_id }]) => `${uniq_id ? '' : 'no '}${p} ${name}`));
+  });
+  await client.subscribeAsync(['homeassistant/+/lattice_home_bell/config', 'homeassistant/+/lattice_home_bell/state']);
+  await publish('mesh/v1/home/bell/state', { rang: true, level: 1 });
+  await soon(() => expect(sensors.at(-1)).toEqual(['sensor level', 'binary_sensor rang']));
+  await cli('metric set bell rang --kind event');
+  await soon(() => expect([sensors.at(-1), states.at(-1)]).toEqual([['sensor level'], { level: 1 }]));
+  expect(sensors).toContainEqual(['sensor level', 'no binary_sensor rang']);
+});

@@ -34,14 +34,14 @@ export interface DiscoveredDevice {
   roles?: Record<string, FieldRole> | undefined;
   kinds?: Record<string, NumberKind> | undefined;
   settings?: Record<string, MetricSetting> | undefined;
-  /** Numeric metrics whose sensors are to be removed. Leaving one out would keep it. */
+  /** Metrics whose sensors are to be removed. Leaving one out would keep it. */
   removed?: readonly string[] | undefined;
   /** Whether the device publishes `availability`. Announcing an unused topic would show the device as unavailable forever. */
   hasAvailability: boolean;
   softwareVersion: string;
 }
 
-/** The retained discovery messages for a device, with one sensor per metric. */
+/** The retained discovery messages for a device, with one sensor per metric. An event has no state, and so no sensor. */
 export function discoveryMessages(
   input: DiscoveredDevice,
   form: DiscoveryForm,
@@ -50,7 +50,9 @@ export function discoveryMessages(
   const id = objectId(site, device);
   // Component ids have no dash, so `kitchen` + `air_humidity` cannot collide with `kitchen_air` + `humidity`.
   const idOf = (name: string): string => `${id}${device.includes('_') ? '-' : '_'}${componentId(name)}`;
-  const names = Object.keys(input.metrics).sort();
+  const names = Object.keys(input.metrics)
+    .filter((name) => input.roles?.[name] !== 'event')
+    .sort();
   // The device-level state topic is that of the raw readings; each sensor overrides it with its own.
   const common = { ...aboutDevice(input, id), stat_t: meshTopic(site, device, 'state'), qos: 1 };
   if (form === 'openhab') {
@@ -67,9 +69,12 @@ export function discoveryMessages(
     componentId(name),
     { ...component(idOf(name), name, input), ...availability(input, name) },
   ]);
-  for (const name of input.removed ?? []) components.push([componentId(name), { p: 'sensor' }]);
+  for (const name of input.removed ?? []) components.push([componentId(name), { p: platformOf(input.metrics[name]) }]);
   return [{ topic: `homeassistant/device/${id}/config`, payload: { ...common, cmps: Object.fromEntries(components) } }];
 }
+
+const platformOf = (sample: MetricValue | undefined): string =>
+  typeof sample === 'boolean' ? 'binary_sensor' : 'sensor';
 
 /** The topic of one sensor in the `openhab` form. */
 function sensorTopic(site: string, device: string, name: string, platform = 'sensor'): string {
@@ -86,10 +91,16 @@ export function entityAvailabilityTopic(site: string, device: string): string {
   return `homeassistant/lattice/${objectId(site, device)}/availability`;
 }
 
-/** The discovery topic of a numeric metric. The default serves to test whether anyone subscribes to the device's discovery. */
-export function discoveryTopicLike(site: string, device: string, form: DiscoveryForm, metric = 'value'): string {
+/** The discovery topic of a metric, by default a numeric one. The default serves to test whether anyone subscribes to the device's discovery. */
+export function discoveryTopicLike(
+  site: string,
+  device: string,
+  form: DiscoveryForm,
+  metric = 'value',
+  sample?: MetricValue,
+): string {
   return form === 'openhab'
-    ? sensorTopic(site, device, metric)
+    ? sensorTopic(site, device, metric, platformOf(sample))
     : `homeassistant/device/${objectId(site, device)}/config`;
 }
 

@@ -218,6 +218,19 @@ export class SharedDevices {
     return this.#state.doc(DEVICES, key)?.leaf(SEEN_LEAF)?.value !== undefined;
   }
 
+  /** Whether a metric is an event. It reads a few leaves, since building the device's entry is too slow for the path of a reading. */
+  isEvent(key: string, metric: string): boolean {
+    const doc = this.#state.doc(DEVICES, key);
+    const setting = this.#settings.latest(key)?.settings.get(metric);
+    const notes = {
+      settings: setting && { [metric]: setting },
+      meta: doc?.leaf(META_LEAF)?.value,
+      input: doc?.leaf(INPUT_LEAF)?.value,
+      roles: doc?.leaf(ROLE_PREFIX + metric)?.value === 'event' ? { [metric]: 'event' } : undefined,
+    };
+    return isEvent(notes as Parameters<typeof isEvent>[0], metric);
+  }
+
   /**
    * Calls the listener when any gateway removes a device that was added by a payload decoder or under another account, such as a bridge's.
    * Returns a function that unsubscribes.

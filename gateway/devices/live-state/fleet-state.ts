@@ -83,6 +83,7 @@ export class FleetState {
       const entry = this.devices.latest(site, device);
       return entry !== undefined && ageMs <= this.devices.limitsOf(entry).staleAfterMs(metric);
     },
+    isEvent: ({ key, metric }) => this.devices.isEvent(key, metric),
     recalibrated: (...args) => this.settings.recalibrated(...args),
     get: (key, leaf) => this.#get(key, leaf),
     set: (key, leaf, sample) => this.#set(key, leaf, sample),

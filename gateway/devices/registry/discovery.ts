@@ -150,16 +150,24 @@ export class Discovery {
     if (known !== undefined) device.restore(known);
     // A device without a metric has nothing to show yet.
     if ((forgotten ?? Object.keys(device.values())).length === 0) return;
-    const removed = forgotten?.filter((metric) => device.get(metric) === undefined) ?? [];
+    const events = Object.keys(device.values()).filter((metric) => known?.roles?.[metric] === 'event');
+    // A metric may have had a sensor before it became an event.
+    const newEvents = events.filter((metric) => !this.#states.events.get(device)?.includes(metric));
+    const removed = [...(forgotten?.filter((metric) => device.get(metric) === undefined) ?? []), ...newEvents];
     const cleared = form === 'openhab' ? removed : [];
     await Promise.all([
       ...this.#messages(device, known, removed).map(({ topic, payload }) =>
         publish(topic, JSON.stringify(payload), true),
       ),
-      ...cleared.map((metric) => publish(discoveryTopicLike(row.site, row.device, form, metric), '', true)),
+      ...cleared.map((metric) =>
+        publish(discoveryTopicLike(row.site, row.device, form, metric, device.samples()[metric]), '', true),
+      ),
     ]);
+    if (events.length > 0) this.#states.events.set(device, events);
+    else this.#states.events.delete(device);
     // Home Assistant expects a further message without the removed sensors.
-    if (forgotten === this.#forgotten.get(device) && this.#forgotten.delete(device)) this.noteDescribed(device);
+    const isForgotten = forgotten === this.#forgotten.get(device) && this.#forgotten.delete(device);
+    if (isForgotten || newEvents.length > 0) this.noteDescribed(device);
     this.#states.schedule(device, true);
   }
 

@@ -21,6 +21,8 @@ export interface EntityStatesOptions {
  * readings: it misses those before it subscribes, and they may be partial or in any firmware's payload format.
  */
 export class EntityStates {
+  /** The metrics of a device that are events, and so are no part of its state. */
+  readonly events = new WeakMap<LiveDevice, string[]>();
   readonly #options: EntityStatesOptions;
   readonly #pending = new DeviceQueue('state');
   /** Pending devices whose message must be retained. */
@@ -49,7 +51,7 @@ export class EntityStates {
   keepTransition(device: LiveDevice): void {
     if (!this.#pending.has(device)) return;
     const transitions = this.#transitions.get(device) ?? [];
-    if (transitions.length < TRANSITIONS_MAX) transitions.push(JSON.stringify(device.values()));
+    if (transitions.length < TRANSITIONS_MAX) transitions.push(this.#payloadOf(device));
     this.#transitions.set(device, transitions);
   }
 
@@ -74,6 +76,11 @@ export class EntityStates {
     await Promise.all(round.map((device) => this.#publish(device)));
   }
 
+  #payloadOf(device: LiveDevice): string {
+    const [values, events] = [device.values(), this.events.get(device)];
+    return JSON.stringify(values, events && Object.keys(values).filter((name) => !events.includes(name)));
+  }
+
   /** Skips a device that was removed or has moved to another gateway. */
   async #publish(device: LiveDevice): Promise<void> {
     const { publish } = this.#options;
@@ -88,7 +95,7 @@ export class EntityStates {
     }
     try {
       for (const payload of transitions) if (!row.isDeleted) await publish(topic, payload, false);
-      if (!row.isDeleted) await publish(topic, JSON.stringify(device.values()), retain);
+      if (!row.isDeleted) await publish(topic, this.#payloadOf(device), retain);
       const { availability = '' } = device;
       if (row.isDeleted || !this.isOutdated(device)) return;
       await publish(entityAvailabilityTopic(row.site, row.device), availability, true);

@@ -20,6 +20,7 @@ export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwn
         live !== undefined && ageMs <= new DeviceLimits(live.entry(), live.arrivals(), undefined).staleAfterMs(metric)
       );
     },
+    isEvent: ({ key, metric }) => settings.latest(key)?.settings.get(metric)?.kind === 'event',
     recalibrated: (...args) => settings.recalibrated(...args),
     get: (key, leaf) => shared.state.leaf({ collection: 'device', key, leaf })?.value,
     set: (key, leaf, sample) => shared.write({ collection: 'device', key, leaf }, sample),

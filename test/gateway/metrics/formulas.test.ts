@@ -33,6 +33,17 @@ describe('a formula', () => {
     expect((await add('in', 'dew', 'humidity + 1')).settings.unit).toBeUndefined();
   });
 
+  test("sees an event only in the event's own reading", async () => {
+    const { add, set, send } = await site();
+    const both = { temperature: 20, dose: 5, door: 'forced' };
+    send('in', both);
+    for (const metric of ['dose', 'door']) await set('in', { metric, kind: 'event' });
+    await add('in', 'sum', 'temperature + dose');
+    await add('in', 'bonus', 'temperature + (door == "forced")');
+    expect(send('in', both)).toMatchObject({ sum: 25, bonus: 21 });
+    expect(send('in', { temperature: 20 })).toEqual({ temperature: 20, bonus: 20, unavailable_text: 'sum' });
+  });
+
   test('reads calibrated inputs, is calibrated and limited, and feeds other formulas', async () => {
     const { add, set, send } = await site();
     await set('in', { metric: 'temperature', offset: -0.7, min: -50 });
