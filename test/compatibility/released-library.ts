@@ -37,6 +37,10 @@ export type Inputs = [
 /** The library provides everything that a program used. */
 export type Results = [
   Assignable<typeof Current.defineDevice<Metrics, Settings>, typeof Released.defineDevice<Metrics, Settings>>,
+  Assignable<
+    typeof Current.defineDevice<Released.MetricDefinitions>,
+    typeof Released.defineDevice<Released.MetricDefinitions>
+  >,
   // The released constructor was private, so a program used only the instances.
   Assignable<typeof Current, Omit<typeof Released, 'LatticeError' | 'defineDevice'>>,
   Assignable<Current.LatticeError, Released.LatticeError>,
@@ -53,3 +57,13 @@ export type Results = [
   Assignable<typeof CurrentTesting, typeof ReleasedTesting>,
   Assignable<CurrentTesting.TestSite, ReleasedTesting.TestSite>,
 ];
+
+/** Code that is generic in its metrics, as it compiled with the release. */
+export function wrap<M extends Current.MetricDefinitions>(inner: Current.DeviceBehavior<M>, name: keyof M) {
+  return {
+    async read() {
+      const values: Current.MetricValues<M> | undefined = await inner.read();
+      return values?.[name] === null ? undefined : values;
+    },
+  } satisfies Current.DeviceBehavior<M>;
+}

@@ -22,15 +22,20 @@ export interface MetricDefinition {
 }
 export type MetricDefinitions = Record<string, MetricDefinition>;
 
-type ValueOf<Kind> = Kind extends 'state' ? boolean : Kind extends 'text' ? string : number;
+type ValueOf<Kind> = Kind extends 'state'
+  ? boolean
+  : Kind extends 'text'
+    ? string
+    : Kind extends 'event'
+      ? EventValue
+      : number;
 
 /** One value per metric. `null` or NaN means that the sensor is unavailable, and `undefined` leaves the metric out of this reading. */
 export type MetricValues<M extends MetricDefinitions> = {
-  [Name in Exclude<keyof M, EventName<M>>]:
-    | ('kind' extends keyof M[Name] ? ValueOf<M[Name]['kind']> : number)
-    | null
-    | undefined;
-} & { [Name in EventName<M>]?: EventValue | null | undefined };
+  [Name in Exclude<keyof M, EventName<M>>]: MetricValue<M[Name]>;
+} & { [Name in keyof M]?: MetricValue<M[Name]> };
+
+type MetricValue<Metric> = ('kind' extends keyof Metric ? ValueOf<Metric['kind']> : number) | null | undefined;
 
 type EventName<M> = { [Name in keyof M]: M[Name] extends { kind: 'event' } ? Name : never }[keyof M];
 type EventValue = string | number | boolean;
