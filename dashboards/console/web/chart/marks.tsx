@@ -27,6 +27,12 @@ export function Marks({ device, metric, range, label, onZoom }: PlotProps & { de
   });
   const near = (cursorMs: number) => marks.filter(({ atMs }) => Math.abs(atMs - cursorMs) <= 2 * widthMs);
   const lastMs = Math.max(...marks.map(({ atMs }) => atMs));
+  // A mark has the time at which its bucket began.
+  const bucketMs = (texts.data ?? numbers.data)?.bucketMs ?? 0;
+  const when = (atMs: number): string =>
+    bucketMs > 1_000
+      ? `between ${dateAndTime(atMs)} and ${dateAndTime(Math.min(toMs, atMs + bucketMs))}`
+      : `on ${dateAndTime(atMs)}`;
   const error = texts.error && numbers.error;
   const isLoaded = (texts.data ?? texts.error) && (numbers.data ?? numbers.error);
   return (
@@ -43,10 +49,10 @@ export function Marks({ device, metric, range, label, onZoom }: PlotProps & { de
         legend={(cursorMs) => (
           <li>
             {cursorMs === undefined
-              ? marks.length > 0 && `Last on ${dateAndTime(lastMs)}`
+              ? marks.length > 0 && `Last ${when(lastMs)}`
               : near(cursorMs)
                   .slice(0, 3)
-                  .map(({ name, atMs }) => `${name} at ${dateAndTime(atMs)}`)
+                  .map(({ name, atMs }) => `${name} ${when(atMs)}`)
                   .join(', ')}
           </li>
         )}
