@@ -18,11 +18,13 @@ const ago = (ms: number, values: Reading['values'], device = 'room'): Reading =>
   values,
 });
 
-it.each(sweep([1], [1, 2, 4]))('agrees with a model of duration and hysteresis, seed %i', async (seed) => {
+it.each(sweep([1], [1, 2, 3, 4, 5, 6]))('agrees with a model of duration and hysteresis, seed %i', async (seed) => {
   const random = seededRandom(`preview-${seed}`);
   // Readings are a day apart, too far for the alert to count as flapping, so the model below can ignore flap damping.
   const [held, hysteresis] = [seed % 2, seed / 4];
   const values = Array.from({ length: 28 }, () => Math.floor(random.next() * 24) / 4 + 2.5);
+  // Gives every seed at least two alarms.
+  values.splice(0, 6, 8, 8, 0, 8, 8, 0);
   const readings = [...values, 0].map((temperature, at) => ago((29 - at) * DAY_MS, { temperature }));
   let [firings, run, isFiring] = [0, 0, false];
   for (const value of values) {

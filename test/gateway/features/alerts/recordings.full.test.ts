@@ -93,7 +93,7 @@ const RULES = [
 
 it.each(FILES.flatMap((file) => RULES.map(([name, ruleOf]) => ({ file, name, ruleOf }))))(
   'a trial of $name on $file gives the alarms that the rule gives live',
-  async ({ file, ruleOf }) => {
+  async ({ file, name, ruleOf }) => {
     const all = Object.entries<[number, { temperature?: number }][]>(
       JSON.parse(gunzipSync(readFileSync(join(FOLDER, file))).toString()),
     )
@@ -102,7 +102,8 @@ it.each(FILES.flatMap((file) => RULES.map(([name, ruleOf]) => ({ file, name, rul
       .sort((a, b) => a.atS - b.atS);
     const readings = all
       .map(({ device, atS, temperature }) => ({ device, atMs: (atS - all[0].atS) * 1_000, values: { temperature } }))
-      .filter(({ atMs }) => atMs < 29 * DAY);
+      // A live window ages each second, which makes its days slow to simulate.
+      .filter(({ atMs }) => atMs < (name === 'a window' ? 10 : 29) * DAY);
     const limit = readings.map(({ values }) => values.temperature).sort((a, b) => a - b)[
       Math.floor(0.85 * readings.length)
     ];
@@ -116,7 +117,7 @@ it.each(FILES.flatMap((file) => RULES.map(([name, ruleOf]) => ({ file, name, rul
     );
     expect(live.alarms.length).toBeGreaterThan(5);
     expectSameAlarms(both, 5 * MINUTE);
-    // The live site runs in coarse steps here, which joins a few messages that would be apart.
-    expect(Math.abs(trial.messages - live.messages)).toBeLessThanOrEqual(0.1 * live.messages);
+    // The live site's steps delay a timer by a few seconds, which may join two messages or part them.
+    expect(Math.abs(trial.messages - live.messages)).toBeLessThanOrEqual(0.01 * live.messages);
   },
 );

@@ -31,7 +31,7 @@ export const tried = (site: Site, rule: AlertPreviewRequest, readings: Reading[]
 
 /**
  * Sends readings, whose times count from now, to a site that has the rule, and then tries the rule on them. Returns what each has found.
- * After a reading, the site runs in steps of the lengths in `stepsMs`, which must meet the rule's timers.
+ * After a reading, the site runs in steps of the lengths in `stepsMs` or up to its next timer.
  */
 export async function liveAndTried(site: Site, rule: AlertPreviewRequest, given: Reading[], stepsMs: number[]) {
   const titles: string[] = [];
@@ -40,11 +40,22 @@ export async function liveAndTried(site: Site, rule: AlertPreviewRequest, given:
   await site.add({ ...rule, repeatMs: 0, destinations });
   const startMs = site.clock.wallMs();
   const readings = given.map((each) => ({ ...each, atMs: startMs + each.atMs }));
+  // A long step would join alarms that are due at different times into one message.
+  const untilDueMs = (): number => {
+    const { mirror } = site.service.engine;
+    const pending = [...mirror.alertsOf(mirror.rules.get('rule')!).values()].filter(({ phase }) => phase === 'pending');
+    const waits = pending.map(({ sinceMs }) =>
+      Math.max(500, Math.ceil(sinceMs + (rule.forMs ?? 0) - site.clock.wallMs())),
+    );
+    return Math.min(mirror.queue.size > 0 ? 3_000 : Infinity, ...waits);
+  };
   for (const [at, { device, values }] of readings.entries()) {
+    // This site has no store from which to fill a window, so the reading that opens one is sent again.
+    if (!site.devices.has(device)) site.send(device, values);
     site.send(device, values);
     const nextMs = readings[at + 1]?.atMs ?? site.clock.wallMs() + DAY_MS / 24;
     for (let step = 0; site.clock.wallMs() < nextMs; step++)
-      await site.pass(Math.min(stepsMs[step] ?? stepsMs.at(-1)!, nextMs - site.clock.wallMs()), DAY_MS);
+      await site.pass(Math.min(stepsMs[step] ?? stepsMs.at(-1)!, nextMs - site.clock.wallMs(), untilDueMs()), DAY_MS);
   }
   expect(site.errors).toEqual([]);
   const fired = site.sent.filter(({ state, isMissing }) => state === 'firing' && !isMissing);
