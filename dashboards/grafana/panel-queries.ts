@@ -18,7 +18,14 @@ export async function panelFault(
   const { panels = [], templating } = dashboardsOf(set).find(({ uid }) => uid.endsWith('-device')) as Dashboard;
   const picks = { db: endpoints.store.db, site: endpoints.site, device: PROBE_DEVICE_PREFIX, metric: 'temperature' };
   const replaced = replacer(
-    { ...picks, label: PROBE_DEVICE_PREFIX, state: 'contact', since: '', resolution: MEASUREMENTS.reading },
+    {
+      ...picks,
+      label: PROBE_DEVICE_PREFIX,
+      state: 'contact',
+      event: 'action',
+      since: '',
+      resolution: MEASUREMENTS.reading,
+    },
     { nowMs: Math.round(nowMs) },
   );
   // With MetricsQL, variables are calls of Grafana's own, not queries.
