@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { cleanup, startBroker } from '../../broker/support/harness.ts';
+import { eventually } from '../../support/eventually.ts';
 import { gatewayAt } from '../lone-gateway.ts';
 
 function folderWith(files: Record<string, string>): string {
@@ -31,7 +32,8 @@ it('refuses the data folder of a lone gateway under another id, which would own 
   const dataDir = folderWith({});
   const { port } = await startBroker();
   const first = await gatewayAt(port, undefined, { dataDir });
-  await first.services.cluster.agreement.coordinator.put('key', 'value');
+  // Its group of one may still be starting.
+  await eventually(() => first.services.cluster.agreement.coordinator.put('key', 'value'));
   await first.stop();
   const renamed = gatewayAt(port, undefined, { dataDir, id: 'attic', members: ['attic'] });
   await expect(renamed).rejects.toThrow('belongs to the gateway gateway-1');
