@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import packageJson from '../../package.json' with { type: 'json' };
 import { ROOT, run } from '../support/mesh.ts';
 
-const { prepare, start, test } = packageJson.scripts;
+const { postprepare, prepack, start, test } = packageJson.scripts;
 
-describe.each([prepare, start, test, 'node bin/lattice.js --version'])('%s', (script) => {
+describe.each([postprepare, prepack, start, test, 'node bin/lattice.js --version'])('%s', (script) => {
   async function refusal(pretend: string): Promise<string> {
     const env = { ...process.env, NODE_OPTIONS: `--import=data:text/javascript,Object.defineProperty(${pretend})` };
     // Like cmd.exe, this shell has no `exec`.

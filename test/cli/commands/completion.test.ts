@@ -7,7 +7,7 @@ const bash = (command: string, ...args: string[]): string =>
   execFileSync('bash', ['-c', `${script}${command}`, 'bash', ...args], { encoding: 'utf8' }).trim();
 
 it.each([
-  ['st', 'status store'],
+  ['st', 'status store state'],
   ['device r', 'rotate remove reject rename'],
   ['time --w', '--watch'],
   ['completion ', 'bash zsh fish'],
