@@ -62,6 +62,23 @@ export const selectorOf = ({
   where,
 });
 
+/** A profile's selector without the terms that a device could satisfy by describing itself. Undefined if no other term limits it. */
+export function vouchedSelector(profile: Pick<Profile, 'devices' | 'exclude' | 'where'>): Selector | undefined {
+  const selector = selectorOf(profile);
+  const where = selector.where?.filter((text) => !['model', 'firmware'].includes(parseTerm(text)?.key ?? '')) ?? [];
+  const limits = where
+    .map(parseTerm)
+    .some((term) => !term?.isNegated && term?.pattern !== '' && !(term?.key === 'name' && term.pattern === '*'));
+  const isLimited = limits || !selector.devices.includes('*') || where.length === (selector.where?.length ?? 0);
+  return isLimited ? { ...selector, where } : undefined;
+}
+
+/** Whether a device that matches a profile may have its program and secrets. It can claim any model, firmware or area, so these do not count. */
+export function isEntitled(profile: Profile, device: string, { location, attributes }: DeviceFacts): boolean {
+  const selector = vouchedSelector(profile);
+  return selector !== undefined && selects(selector, device, { location, attributes });
+}
+
 /** Sorts the profile that wins first. */
 export const byPrecedence = (one: Profile, other: Profile): number =>
   (other.priority ?? 0) - (one.priority ?? 0) || (one.name < other.name ? -1 : 1);

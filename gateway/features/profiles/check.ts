@@ -6,7 +6,7 @@ import { type Profile, profileSchema, type TypedProfile } from '../../../core/op
 import { mergePatch, parseShadowRequest } from '../../../core/protocol/index.ts';
 import { SHADOW_BYTES_MAX } from '../../../core/protocol/shadow/document.ts';
 import type { Plan } from '../../collections/index.ts';
-import { compileFormula, type Formula, selectorOf, settingsOf } from '../../metrics/index.ts';
+import { compileFormula, type Formula, selectorOf, settingsOf, vouchedSelector } from '../../metrics/index.ts';
 import { type Needs, TypedLimits } from '../../wiring/index.ts';
 import { checkFormula, FORMULAS_MAX, unitOf } from '../metrics/site-formulas.ts';
 import { checkChange, checkUnit, refuse } from '../metrics/site-metrics.ts';
@@ -23,6 +23,10 @@ export function checkedProfile(
   known: Profile | undefined,
   typing: { user: string; storedUnits?: boolean | undefined } | { plan: Plan },
 ): Profile {
+  if (given.program && !vouchedSelector(given))
+    refuse(
+      `The profile ${given.name} selects only by model or firmware, which any device can claim. For a program, add names, a location or an attribute.`,
+    );
   const { everyKey } = site.state.settings;
   const formulas = new Map<string, Formula>();
   const metrics = Object.entries(given.metrics ?? {}).flatMap(([metric, { offset, min, max, ...rest }]) => {

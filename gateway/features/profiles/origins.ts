@@ -4,7 +4,7 @@ import { hasSensor, sensorsIn } from '../../../core/device/setup/sensors.ts';
 import type { DeviceDetails, ValueOrigin } from '../../../core/operations/device-view.ts';
 import type { Profile } from '../../../core/operations/profiles.ts';
 import { deviceKey, isObject, type Json } from '../../../core/protocol/index.ts';
-import { settingsOf } from '../../metrics/index.ts';
+import { isEntitled, settingsOf } from '../../metrics/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { RESERVED } from './check.ts';
 
@@ -47,7 +47,8 @@ export async function originsOf(
         if (Object.hasOwn(inForce?.get(metric) ?? {}, option)) add('metric', metric, option, value as Json);
     for (const [name, value] of Object.entries(shadow)) if (!RESERVED.includes(name)) addShadow(name, value);
     if (present) for (const sensor of sensors) add('sensor', sensor, undefined, hasSensor(present, sensor));
-    if (program) add('program', '', undefined, program.name);
+    if (program && (!profile || isEntitled(source as Profile, device, devices.factsOf(device))))
+      add('program', '', undefined, program.name);
   }
   const all = [...found].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, each]) => each);
   // As at their own routes, a user with a scope gets neither the shadow nor a Pi's setup.

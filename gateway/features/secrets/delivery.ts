@@ -1,11 +1,9 @@
 import { OnDemandTimer } from '../../../core/base/time/index.ts';
 import { answerSecrets } from '../../../core/device/link/index.ts';
-import type { Profile } from '../../../core/operations/profiles.ts';
-import { parseTerm, type Selector, selects } from '../../../core/protocol/devices/selector.ts';
 import { meshTopic, SIMULATOR, shardOf } from '../../../core/protocol/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
 import { recordIn } from '../../collections/index.ts';
-import { selectorOf } from '../../metrics/index.ts';
+import { isEntitled } from '../../metrics/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { decrypted, idOf, placeOf, SECRET_RECORDS, type StoredSecret } from './collection.ts';
 
@@ -27,17 +25,6 @@ const NOTICE_DELAY_MS = 1_000;
 /** The manufacturers in the `meta` of what can run a program. */
 const HOSTS = ['lattice-shim', 'lattice-mesh', SIMULATOR];
 
-/** A profile's selector without the terms that a device could satisfy by describing itself. Undefined if no other term limits it. */
-export function vouchedSelector(profile: Pick<Profile, 'devices' | 'exclude' | 'where'>): Selector | undefined {
-  const selector = selectorOf(profile);
-  const where = selector.where?.filter((text) => !['model', 'firmware'].includes(parseTerm(text)?.key ?? '')) ?? [];
-  const limits = where
-    .map(parseTerm)
-    .some((term) => !term?.isNegated && term?.pattern !== '' && !(term?.key === 'name' && term.pattern === '*'));
-  const isLimited = limits || !selector.devices.includes('*') || where.length === (selector.where?.length ?? 0);
-  return isLimited ? { ...selector, where } : undefined;
-}
-
 /** The beginnings of the ids of a device's secrets, the one that wins last. Only what operators have set entitles it to a profile's. */
 export function sourcesOf({ devices: { labels }, fleet: { edits, names }, state }: Given, device: string): string[] {
   // Records follow their device's rename a little later.
@@ -45,10 +32,9 @@ export function sourcesOf({ devices: { labels }, fleet: { edits, names }, state 
   const former = move?.kind === 'rename' && edits.moving(move.from) === move ? [move.from] : [];
   const labelled = [device, ...former].find(labels.labelOf) ?? device;
   const facts = { location: labels.locationOf(labelled), attributes: labels.attributesOf(labelled) };
-  const profiles = state.profiles.of(device).filter((profile) => {
-    const selector = vouchedSelector(profile);
-    return selector && [device, ...former].some((name) => selects(selector, name, facts));
-  });
+  const profiles = state.profiles
+    .of(device)
+    .filter((profile) => [device, ...former].some((name) => isEntitled(profile, name, facts)));
   return [
     ...profiles.toReversed().map(({ name }) => idOf({ profile: name })),
     ...[...former, device].map((name) => idOf({ device: name })),

@@ -5,9 +5,10 @@ import { type ListedSecret, SECRETS, type Secret, secretSchema } from '../../../
 import { actorOf, router } from '../../api/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import { type Section, section } from '../../collections/index.ts';
+import { vouchedSelector } from '../../metrics/index.ts';
 import { defineFeature } from '../../wiring/index.ts';
 import { decrypted, encrypted, idOf, placeOf, SECRET_RECORDS, type StoredSecret } from './collection.ts';
-import { deliverSecrets, type Given, NEEDS, sourcesOf, vouchedSelector } from './delivery.ts';
+import { deliverSecrets, type Given, NEEDS, sourcesOf } from './delivery.ts';
 
 /** For one device or profile. A device gets all of its secrets in one MQTT message. */
 const OWNER_MAX = { secrets: 32, bytes: 32_768 };

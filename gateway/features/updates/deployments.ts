@@ -15,7 +15,7 @@ import {
   ROLLOUT_DEFAULTS,
   type RolloutView,
 } from '../../../core/operations/updates.ts';
-import { type Selector, selects } from '../../../core/protocol/devices/selector.ts';
+import { selects } from '../../../core/protocol/devices/selector.ts';
 import { matchesPattern } from '../../../core/protocol/index.ts';
 import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import type { Collection } from '../../collections/index.ts';
@@ -30,7 +30,7 @@ import {
   type RolloutRequest,
   type Rollouts,
 } from '../../devices/rollouts/index.ts';
-import { byPrecedence, selectorOf } from '../../metrics/index.ts';
+import { byPrecedence, isEntitled, selectorOf } from '../../metrics/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { DEPLOYMENT_RECORDS, type Deployment, deploymentsOf, supersedes } from './collection.ts';
 
@@ -44,7 +44,7 @@ interface Options extends Pick<Needs<'devices'>, 'config' | 'clock' | 'devices'>
   reportedVersion(): number;
 }
 
-type ProfileProgram = Pick<Deployment, 'name' | 'digest'> & { profile: string; selector: Selector };
+type ProfileProgram = Pick<Deployment, 'name' | 'digest'> & { profile: Profile };
 /** A device that may run programs. `key` is its site and own name. */
 type Pi = Evidence & { device: string; key: string; deployments: Deployment[] };
 
@@ -188,7 +188,8 @@ export class Deployments {
   async #settle(stored: Deployment[], rollouts: readonly Rollout[], profiles: ProfileProgram[], releases: Artifact[]) {
     const { records } = this.#options;
     const all = stored.map((one) => ({ ...one, ...stateOf(one, rollouts) }));
-    for (const { profile, ...program } of profiles) {
+    for (const program of profiles) {
+      const profile = program.profile.name;
       const [artifact] = releasesOf(releases, program);
       const latest = all.find((one) => one.profile === profile);
       if (artifact === undefined || (latest && releasesOf([artifact], latest).length > 0)) continue;
@@ -205,7 +206,7 @@ export class Deployments {
     const isKept = (one: Deployment): boolean =>
       // Removing the release is one way to end a halt. Any other deployment waits for its release to be uploaded again.
       (hasRelease(releases, one) || !one.isHalted) &&
-      (one.profile === undefined || profiles.some(({ profile }) => profile === one.profile)) &&
+      (one.profile === undefined || profiles.some(({ profile }) => profile.name === one.profile)) &&
       !all.some((later) => supersedes(later, one));
     for (const one of all) {
       const [{ id, isProven, isHalted }, before = one] = [one, stored.find(({ id }) => id === one.id)];
@@ -240,21 +241,18 @@ export class Deployments {
   /** The profiles that have a program, the one that wins first. */
   async #profiles(read?: ReadOptions): Promise<ProfileProgram[]> {
     const { records } = await this.#options.profiles.read(read);
-    return [...records.values()]
-      .sort(byPrecedence)
-      .flatMap(({ name: profile, program, ...rest }) =>
-        program ? { profile, name: APP_PREFIX + program.name, digest: program.digest, selector: selectorOf(rest) } : [],
-      );
+    return [...records.values()].sort(byPrecedence).flatMap((profile) => {
+      const { program } = profile;
+      return program ? { profile, name: APP_PREFIX + program.name, digest: program.digest } : [];
+    });
   }
 
   #deploymentsOf(device: string, all: Deployment[], profiles: ProfileProgram[]): Deployment[] {
     const facts = this.#options.devices.factsOf(device);
-    return deploymentsOf(
-      all,
-      device,
-      facts,
-      profiles.find(({ selector }) => selects(selector, device, facts))?.profile,
+    const winner = profiles.find(
+      ({ profile }) => selects(selectorOf(profile), device, facts) && isEntitled(profile, device, facts),
     );
+    return deploymentsOf(all, device, facts, winner?.profile.name);
   }
 
   /** The devices that one of the deployments applies to, and that run programs or have yet to say so. */

@@ -20,8 +20,8 @@ const availability = (device: string, expected: string) =>
     expect(await site.node.json(`device show ${device}`)).toMatchObject({ availability: expected }),
   );
 
-async function connect(device: string, login = {}) {
-  const pi = standInPi(site.node, device, login);
+async function connect(device: string, login = {}, area?: string) {
+  const pi = standInPi(site.node, device, login, area);
   onTestFinished(() => pi.stop());
   await availability(device, 'online');
   return pi;
@@ -164,4 +164,19 @@ it("rolls out a profile's program, returns to an earlier one, and lets a Pi's ow
   await eventually(async () => expect(await site.node.cli('deployment list')).not.toContain('coop'));
   writeFileSync(file, 'profiles:\n  - name: coop\n    program: missing.ts\n');
   expect((await run(`apply ${file}`)).stderr).toMatch(/fleet.yaml:3: .*missing.ts is not a file/);
+});
+
+it("withholds a profile's program from a Pi that matches only by what it says of itself", async () => {
+  const file = join(site.node.dataDir, 'loft.yaml');
+  writeProgram('hatch');
+  writeFileSync(file, 'profiles: [{ name: loft, where: [model=linux*], program: hatch.ts }]');
+  expect((await run(`apply ${file}`)).stderr).toContain('which any device can claim');
+
+  const [placed, claiming] = [await connect('loft-1'), await connect('loft-2', {}, 'Loft')];
+  await site.node.cli('device set loft-1 --location Loft');
+  writeFileSync(file, 'profiles: [{ name: loft, where: [location=Loft], program: hatch.ts }]');
+  await site.node.cli(`apply ${file}`);
+  await ended('hatch', 'done');
+  expect([placed.tried, claiming.tried]).toEqual([['hatch'], []]);
+  expect(await site.node.json('device show loft-2')).toMatchObject({ profiles: ['loft'], origins: [] });
 });

@@ -7,7 +7,7 @@ import { readSecrets } from '../../../../core/site/local-mesh/index.ts';
 import type { TestNode } from '../../../support/in-process/index.ts';
 
 /** Reports on programs as the shim does, but at once. It fails those named `broken…`, and refuses to go back. */
-export function standInPi(node: TestNode, device: string, login = {}) {
+export function standInPi(node: TestNode, device: string, login = {}, area?: string) {
   let [running, reported]: [number, object] = [0, {}];
   const pi = {
     program: undefined as string | undefined,
@@ -50,6 +50,7 @@ export function standInPi(node: TestNode, device: string, login = {}) {
       software: '1',
       source: 'sensor',
       runsApps: true,
+      ...(area && { area }),
     },
     brokers: [`mqtt://127.0.0.1:${node.broker(0).port}`],
     hears: SHADOW_HEARD,
