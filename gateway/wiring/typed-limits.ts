@@ -24,6 +24,7 @@ import type { Services } from './services.ts';
 
 type Parts = Pick<Services, 'settings' | 'devices'>;
 type Typed = number | string;
+type SettingLimit = 'offset' | 'min' | 'max';
 
 /** The fields of an alert rule or an automation that hold limits. */
 interface Rule<Hysteresis = number> {
@@ -102,6 +103,23 @@ export class TypedLimits {
     const amount =
       amountOf(String(typed)) ?? refuse(`${typed} is not a number. Write it as in 5, or with a unit as in 41 °F.`);
     return this.#stored({ ...amount, role }, typeof known === 'number' ? [known] : []);
+  }
+
+  /** The `offset`, `min` and `max` that a metric's setting has. Null, which clears one, stays. */
+  setting<Cleared extends null = never>(
+    metric: string,
+    given: Partial<Record<SettingLimit, Typed | Cleared | undefined>> & { scale?: unknown },
+    known?: Partial<Record<SettingLimit, unknown>>,
+  ): Partial<Record<SettingLimit, number | Cleared>> {
+    const converted = (['offset', 'min', 'max'] as const).flatMap((key) => {
+      const [typed, role] = [given[key], { subject: { metric }, weight: key === 'offset' ? 0 : 1 }];
+      // Together with a scale, an offset is part of a conversion to the stored unit.
+      const isPlain = typed === null || (key === 'offset' && given.scale && typeof typed === 'number');
+      return typed === undefined
+        ? []
+        : [[key, isPlain ? typed : this.amount(typed as Typed, role, known?.[key] as number)]];
+    });
+    return Object.fromEntries(converted);
   }
 
   /** The `above`, `below` and `value` of a request that selects readings. A bare `value` is one as it is stored. */

@@ -73,12 +73,7 @@ export function metricRoutes(
       const body: SetRequest = rest;
       metrics.assertRevision(deviceOf(params), body.metric, query.revision);
       const { limits, known } = limitsOf(deviceOf(params), body.metric, user, storedUnits, body.unit);
-      for (const [key, typed] of Object.entries({ offset, min, max }) as ['offset', typeof offset][]) {
-        // Together with a scale, an offset is part of a conversion to the stored unit.
-        const isPlain = typed === null || (key === 'offset' && body.scale && typeof typed === 'number');
-        const role = { subject: { metric: body.metric }, weight: key === 'offset' ? 0 : 1 };
-        if (typed !== undefined) body[key] = isPlain ? typed : limits.amount(typed, role, known[key]);
-      }
+      Object.assign(body, limits.setting(body.metric, { scale: body.scale, offset, min, max }, known));
       if (formula !== undefined) {
         const computed = {
           metric: body.metric,

@@ -83,12 +83,7 @@ export function metricSections(
       const [metric, given] = [metrics.nameOf(device, typedName), typed as MetricSetting];
       if (known && isConfirmed(known, plan) && (typed.scale ?? typed.unit) === undefined) given.sentIn ??= known.sentIn;
       const limits = new TypedLimits(site, { devices: [device], unit: typed.unit, plan });
-      for (const key of ['offset', 'min', 'max'] as const) {
-        const [amount, role] = [typed[key], { subject: { metric }, weight: key === 'offset' ? 0 : 1 }];
-        // Together with a scale, an offset is part of a conversion to the stored unit.
-        if (amount !== undefined && !(key === 'offset' && typed.scale && typeof amount === 'number'))
-          given[key] = limits.amount(amount, role, known?.[key] as number);
-      }
+      Object.assign(given, limits.setting(metric, typed, known));
       if (given.formula === undefined && (given.maxAgeMs ?? given.virtual) !== undefined)
         refuse('maxAgeMs and virtual need a formula.');
       if (given.formula !== undefined) {

@@ -32,12 +32,7 @@ export function checkedProfile(
   const metrics = Object.entries(given.metrics ?? {}).flatMap(([metric, { offset, min, max, ...rest }]) => {
     const [setting, before] = [rest as NonNullable<Profile['metrics']>[string], known?.metrics?.[metric]];
     const limits = new TypedLimits(site, { ...typing, ...selectorOf(given), unit: setting.unit });
-    for (const [key, typed] of Object.entries({ offset, min, max }) as ['offset', typeof offset][]) {
-      // Together with a scale, an offset is part of a conversion to the stored unit.
-      const isPlain = key === 'offset' && setting.scale && typeof typed === 'number';
-      const role = { subject: { metric }, weight: key === 'offset' ? 0 : 1 };
-      if (typed !== undefined) setting[key] = isPlain ? typed : limits.amount(typed, role, before?.[key]);
-    }
+    Object.assign(setting, limits.setting(metric, { scale: setting.scale, offset, min, max }, before));
     if (setting.formula !== undefined) {
       setting.formula = limits.condition(setting.formula, before?.formula);
       const formula = compileFormula(everyKey, metric, { formula: setting.formula });
