@@ -4,11 +4,14 @@ import type { FormulaState } from './formula-stage.ts';
 import { type Formula, resultOf, windowOf } from './formulas.ts';
 
 const INTERVAL_MS = 1_000;
+/** The devices are searched for profiles' windows once a change applies, and then well before an unread window is dropped. */
+const SWEEP_RUNS = { first: 2, next: 120 };
 
 export interface FormulaTasksOptions {
   site: string;
   /** The name in a device's topics. */
   ownName: (device: string) => string;
+  devices: () => Iterable<string>;
   state: FormulaState;
   /** Mesh time. */
   clock: Clock;
@@ -27,11 +30,15 @@ export class FormulaTasks {
   readonly #timer: OnDemandTimer;
   /** For each virtual device, what its last published reading was computed from. */
   #published = new Map<string, string>();
+  #runsUntilSweep = SWEEP_RUNS.first;
 
   constructor(options: FormulaTasksOptions) {
     this.#options = options;
     this.#timer = new OnDemandTimer(options.clock, INTERVAL_MS, () => this.#run());
-    options.state.settings.onChange(() => this.#timer.arm());
+    options.state.settings.onChange((key) => {
+      if (key === options.state.settings.everyKey) this.#runsUntilSweep = SWEEP_RUNS.first;
+      this.#timer.arm();
+    });
     this.#timer.arm();
   }
 
@@ -50,6 +57,7 @@ export class FormulaTasks {
     const { site, state, clock, owns } = this.#options;
     const before = this.#published;
     this.#published = new Map();
+    if (state.formulas.ofProfiles.some(({ hasWindows }) => hasWindows)) this.#keepWindowsOfProfiles();
     for (const [key, formulas] of state.formulas.latest) {
       this.#keepWindows(key, formulas.values());
       const virtual = [...formulas.values()].filter(
@@ -81,6 +89,18 @@ export class FormulaTasks {
       if (!state.windows?.isLocal(key.slice(site.length + 1))) continue;
       for (const [at, { window }] of formula.expression.references.entries())
         if (window) windowOf(formula, at, state.windows);
+    }
+  }
+
+  #keepWindowsOfProfiles(): void {
+    const { site, devices, state, clock } = this.#options;
+    this.#timer.arm();
+    if (--this.#runsUntilSweep > 0) return;
+    this.#runsUntilSweep = SWEEP_RUNS.next;
+    for (const device of devices()) {
+      const key = `${site}/${device}`;
+      if (state.windows?.isLocal(device))
+        this.#keepWindows(key, state.formulas.of(key, state.settings.at(key, clock.wallMs())).values());
     }
   }
 

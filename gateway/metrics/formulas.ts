@@ -3,7 +3,7 @@ import { isRescaled, type MetricSetting } from '../../core/protocol/index.ts';
 import { calibrated } from './calibration.ts';
 import type { Period } from './period.ts';
 import { type Input, inputOf } from './samples.ts';
-import { inputsOf, type MetricSettings } from './settings.ts';
+import type { MetricSettings } from './settings.ts';
 import type { Windows, WindowValue } from './windows.ts';
 
 export interface Formula {
@@ -43,6 +43,18 @@ export function compileFormula(key: string, metric: string, setting: MetricSetti
   };
 }
 
+function compileAll(key: string, settings: Iterable<[string, MetricSetting]>): Formulas {
+  let formulas = NO_FORMULAS;
+  for (const [metric, setting] of settings) {
+    try {
+      if (setting.formula !== undefined) formulas = new Map(formulas).set(metric, compileFormula(key, metric, setting));
+    } catch {
+      // A later version may have written a function that this one lacks. That must not stop the readings.
+    }
+  }
+  return formulas;
+}
+
 /** The value of an input that has a window. */
 export function windowOf({ output, inputs, expression }: Formula, index: number, windows?: Windows): WindowValue {
   const { key, metric } = inputs[index] as Input;
@@ -79,6 +91,7 @@ export class FormulaBook {
   readonly #latest = new Map<string, Formulas>();
   readonly #changed: Set<string>;
   #watched: ReadonlyMap<string, ReadonlySet<string>> = new Map();
+  #ofProfiles: Formula[] = [];
   /** Removed formulas, until their latest values have been deleted. */
   readonly removed = new Set<Formula>();
 
@@ -100,6 +113,12 @@ export class FormulaBook {
     return this.#watched;
   }
 
+  /** The newest formulas of the profiles, for the device `*`. */
+  get ofProfiles(): readonly Formula[] {
+    if (this.#changed.size > 0) this.#refresh();
+    return this.#ofProfiles;
+  }
+
   *all(): Generator<Formula> {
     for (const formulas of this.latest.values()) yield* formulas.values();
   }
@@ -111,18 +130,7 @@ export class FormulaBook {
 
   of(key: string, period: Period | undefined): Formulas {
     if (period === undefined) return NO_FORMULAS;
-    let formulas = this.#compiled.get(period);
-    if (formulas !== undefined) return formulas;
-    for (const [metric, setting] of period.settings) {
-      try {
-        if (setting.formula !== undefined)
-          formulas = new Map(formulas).set(metric, compileFormula(key, metric, setting));
-      } catch {
-        // A later version may have written a function that this one lacks. That must not stop the readings.
-      }
-    }
-    this.#compiled.set(period, formulas ?? NO_FORMULAS);
-    return formulas ?? NO_FORMULAS;
+    return this.#compiled.get(period) ?? this.#compiled.getOrInsert(period, compileAll(key, period.settings));
   }
 
   /** The inputs through which a formula depends on its own result, if it does. `own` replaces its device's newest formulas. */
@@ -157,12 +165,11 @@ export class FormulaBook {
     this.#changed.clear();
     if (!isChanged) return;
     const watched = new Map<string, Set<string>>();
-    const shared = (profiles?.all ?? []).flatMap(({ metrics = {} }) => Object.values(metrics));
-    const inputs = [
-      ...this.all().flatMap((each) => each.inputs),
-      ...shared.flatMap(({ formula }) => inputsOf(everyKey, formula)).filter(({ key }) => key !== everyKey),
-    ];
-    for (const { key, metric } of inputs) watched.set(key, (watched.get(key) ?? new Set()).add(metric));
+    this.#ofProfiles = (profiles?.all ?? []).flatMap(({ metrics = {} }) => [
+      ...compileAll(everyKey, Object.entries(metrics)).values(),
+    ]);
+    for (const { key, metric } of [...this.all(), ...this.#ofProfiles].flatMap(({ inputs }) => inputs))
+      if (key !== everyKey) watched.set(key, (watched.get(key) ?? new Set()).add(metric));
     this.#watched = watched;
   }
 }

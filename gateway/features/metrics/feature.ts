@@ -66,6 +66,7 @@ function start(parts: Given): Running {
   const formulaState = { settings, formulas: state.formulas, samples: state.samples, windows: parts.latest.windows };
   const tasks = new FormulaTasks({
     site,
+    devices: devices.eachName,
     clock,
     owns,
     publish: broker.publish,

@@ -45,6 +45,7 @@ export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwn
   const published: unknown[] = [];
   const tasks = new FormulaTasks({
     ownName: (device) => device,
+    devices: () => [],
     site: 'home',
     state,
     clock: {

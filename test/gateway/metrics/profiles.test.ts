@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { visibility } from '../../../core/auth/scope.ts';
 import { seededRandom } from '../../../core/base/random/index.ts';
-import { systemClock } from '../../../core/base/time/index.ts';
+import { MINUTE_MS, systemClock, VirtualClock } from '../../../core/base/time/index.ts';
 import type { Profile } from '../../../core/operations/profiles.ts';
 import type { DeviceFacts } from '../../../core/protocol/index.ts';
 import { sensorChange } from '../../../gateway/features/pi/profile-sensors.ts';
-import { MetricSettings, Profiles } from '../../../gateway/metrics/index.ts';
+import { FormulaBook, FormulaTasks, MetricSettings, Profiles, Windows } from '../../../gateway/metrics/index.ts';
 
 type Place = { collection: string; key: string; leaf: string };
 
@@ -117,6 +117,21 @@ it('applies a change at once after the clock was set back, and says when the lab
   expect(profiles.isLoaded).toBe(true);
   profiles.write('q', { name: 'q', where: ['type=x'] }, 1_300);
   expect(profiles.isLoaded).toBe(false);
+});
+
+it("keeps the window of a profile's formula filled while its sensor is quiet", async () => {
+  const [{ profiles, settings }, clock] = [world(), new VirtualClock()];
+  const history = { settled: async () => {}, rows: () => [] };
+  const windows = new Windows({ clock, timeZone: () => 'UTC', traitsOf: () => ({}) as never, history });
+  const state = { settings, windows, formulas: new FormulaBook(settings) };
+  const tasks = new FormulaTasks({ site: 's', devices: () => ['well-1', 'barn'], state, clock } as never);
+  profiles.write('p', { name: 'p', devices: ['well-*'], metrics: { peak: { formula: 'max(depth, 6h)' } } }, 0);
+  await clock.advance(15 * MINUTE_MS);
+  expect(windows.size).toBe(1);
+  profiles.write('p', undefined, 0);
+  await clock.advance(15 * MINUTE_MS);
+  expect(windows.size).toBe(0);
+  for (const each of [tasks, windows]) each.stop();
 });
 
 it("hides a profile's result from a user who may not see an input, also through a device's own formula", () => {
