@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { io } from '../../../core/base/command/io.ts';
 import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
-import { EXIT } from '../../../core/base/errors/index.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import {
   type AddRequest,
   METRIC_SETTINGS,
@@ -26,6 +26,11 @@ interface Options extends Record<string, unknown> {
 const HEADINGS = ['DEVICE', 'METRIC', 'VALUE', 'RAW', 'OUT OF RANGE', 'SINCE', 'SETTINGS'];
 
 export async function listMetrics(device: string | undefined, options: Options): Promise<number> {
+  if (device?.startsWith('profile:'))
+    throw new LatticeError(
+      'USAGE',
+      `To list a profile's settings, run \`lattice profile show ${oneLine(device.slice('profile:'.length))}\`.`,
+    );
   const views = await callSite(options, METRIC_SETTINGS.list, {
     query: device === undefined ? {} : { device: device.includes('*') ? device : deviceId(device) },
   });

@@ -11,6 +11,7 @@ import {
 } from '../../../core/operations/profiles.ts';
 import { selects } from '../../../core/protocol/devices/selector.ts';
 import { mergePatch, type ShadowState } from '../../../core/protocol/index.ts';
+import { sentIn } from '../../../core/protocol/units/assumed.ts';
 import { actorOf, adminAccess, router } from '../../api/index.ts';
 import { writeBack } from '../../api/write-back.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
@@ -109,6 +110,9 @@ export function profileRoutes(app: FastifyInstance, site: Given, records: Collec
         if (change === null && !setting) refuse(`The profile ${id} has nothing for ${metric}.`);
         if (setting && (change?.kind ?? change?.counter ?? undefined) !== undefined)
           for (const key of ['kind', 'counter'] as const) delete setting[key];
+        // As for a device, the conversion replaces an earlier calibration, which would otherwise cover it.
+        if (setting && change?.sentIn)
+          for (const key of Object.keys(sentIn(metric, change.sentIn))) delete setting[key as keyof typeof setting];
       }
       return typedProfileSchema.parse(mergePatch(first as ShadowState, patch as ShadowState));
     });

@@ -110,6 +110,12 @@ it("lets a rule use the unit of a profile's metric before any device has reporte
   expect(JSON.stringify(await json('alert list'))).toContain('"when":"fill > 2"');
 });
 
+it('replaces an earlier calibration by the conversion from the unit that the devices send', async () => {
+  await json('metric set oven-* temperature --scale 1.02 --offset 1');
+  await json('metric set oven-* temperature --sent-in °F');
+  expect((await report('oven-1', { temperature: 50 }))['temperature']).toBeCloseTo(10);
+});
+
 it('is applied from a site file, whose export then differs in nothing', async () => {
   const file = join(site.node.dataDir, 'cold.yaml');
   const metrics = '{ temperature: { max: 50 °F }, dew: { formula: "dew_point(temperature, humidity)" } }';
@@ -136,6 +142,7 @@ it.each([
   ['metric set bad-* temperature --unit F', 'that cannot change'],
   ['metric remove bad-* level', 'No profile selects exactly bad-*'],
   ['metric set profile:bad level --offset 1', 'There is no profile named bad'],
+  ['metric list profile:bad', 'lattice profile show bad'],
   ['profile set bad --device bad-* --sensors bme999', 'unknown sensor'],
   ['profile set bad --device bad-* --shadow release=1', 'Lattice itself writes'],
   ['profile remove bad', 'There is no profile named bad'],
