@@ -187,8 +187,11 @@ function followLosses({ config: { site }, clock, devices, readings, state }: Giv
     for await (const slice of inSlices(names))
       for (const device of slice) {
         const [key, live] = [deviceKey(site, device), devices.live(device)];
-        if (live && state.settings.latest(key)) readings.live.discovery.noteDescribed(live);
+        const period = state.settings.latest(key);
+        if (live && period) readings.live.discovery.noteDescribed(live);
         for (const metric of computed) {
+          // The history is costly to work out, and matters only without a present formula.
+          if (period?.settings.get(metric)?.formula !== undefined) continue;
           const [last, previous] = state.settings.calibrations(key, metric).toReversed();
           // Later on, the device may report a metric of this name itself.
           const isLost = last && !last.formula && previous?.formula && last.fromMs > clock.wallMs() - MINUTE_MS;
