@@ -28,23 +28,27 @@ export function admitWebPages(app: FastifyInstance, allowed: () => readonly stri
   app.addHook('onRequest', (request, reply, next) => {
     const { origin } = request.headers;
     if (origin === undefined) return next();
-    if (allowed().includes(origin)) {
+    const isAllowed = allowed().includes(origin);
+    if (isAllowed) {
       reply.header('access-control-allow-origin', origin).header('vary', 'origin');
       reply.header('access-control-expose-headers', EXPOSED_HEADERS);
       if (request.method === 'OPTIONS') return void reply.code(204).headers(PREFLIGHT_HEADERS).send();
     }
-    const refusal = refusalOf(request);
+    const refusal = refusalOf(request, isAllowed);
     if (refusal === undefined) return next();
     const remedy = 'docs/web-pages.md says what a page may call.';
     reply.code(403).send(describeError(new LatticeError('REFUSED_FOR_SAFETY', refusal, { remedy })));
   });
 }
 
-function refusalOf({ method, headers, routeOptions }: FastifyRequest): string | undefined {
+function refusalOf({ method, headers, routeOptions }: FastifyRequest, canReadResponse: boolean): string | undefined {
   // Any page can make a browser send a POST of another type without a preflight, and with a password that the browser remembers.
   if (method === 'POST' && !/^application\/json\s*(;|$)/i.test(headers['content-type'] ?? ''))
     return 'A web page must send a POST as application/json.';
   const op = routeOptions.config.operation;
   // As with the console, the operations on keys, password hashes and backups stay out of browsers.
-  return op?.access === 'admin' && !op.console ? `A web page cannot call ${op.name}.` : undefined;
+  const isSecret = op?.access === 'admin' && !op.console;
+  // A page gets nothing without a password. The refusal of /health still has the version, which is all that the client needs of it.
+  const isOpen = op?.access === 'public' && canReadResponse;
+  return isSecret || isOpen ? `A web page cannot call ${op.name}.` : undefined;
 }

@@ -104,6 +104,13 @@ describeWithPeers('the web page of the manual', ['chromium'], () => {
     expect(await statusOf(`${login.apiUrl}/devices?all=true`, asUser())).toBe(200);
     expect(await statusOf(`${login.apiUrl}/devices`, asUser('wrong'))).toBe(401);
     expect(await statusOf(`${login.apiUrl}/devices`, { ...asUser(), credentials: 'include' })).toBe('blocked');
+    const json = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
+    for (const [path, init] of [
+      ['health', {}],
+      ['enrol', json],
+      ['uplink', json],
+    ] as const)
+      expect(await statusOf(`${login.apiUrl}/${path}`, init), path).toBe(403);
   });
 
   it("has its user's rights, except for keys and password hashes", async () => {
