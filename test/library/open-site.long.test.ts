@@ -193,6 +193,27 @@ it('moves on from a gateway that is down or has no quorum, repeats no change, an
   await expect(third.api.gateway.jobs({}, { signal: abort.signal })).rejects.toBe(reason);
 });
 
+it('leaves a node that hangs, long before a request times out, and however short the deadlines are', async () => {
+  const description = await site.api.site.describe();
+  const server = createServer(({ url }, response) => {
+    if (url === '/v1/admin/site')
+      response.setHeader(PROTOCOL_HEADER, PROTOCOL_VERSION).end(JSON.stringify(description));
+  });
+  const port = await freePort();
+  await new Promise((resolve) => server.listen(port, '127.0.0.1', resolve));
+  onTestFinished(() => void server.close().closeAllConnections());
+  const login = { ...operator, apiUrl: undefined, apiUrls: [`http://127.0.0.1:${port}`, operator.apiUrl] };
+  await using patient = await openSite(login);
+  await using hasty = await openSite(login);
+  const rules = await site.alerts.rules();
+  expect(
+    await Promise.all([
+      patient.alerts.rules({}, { timeoutMs: 3_600_000 }),
+      eventually(() => hasty.alerts.rules({}, { signal: AbortSignal.timeout(1_000) })),
+    ]),
+  ).toEqual([rules, rules]);
+});
+
 it('gets an input error for a malformed body on every route', async () => {
   const codes = new Set<string>();
   for (const { name, method, path, body } of GATEWAY_OPERATIONS) {

@@ -38,13 +38,14 @@ export async function callGateways<Op extends Operation>(account: Account, op: O
 
 /** Like callGateways, but resolves with undefined if the gateway responds with NOT_FOUND. */
 export async function findAtGateways<Op extends Operation>(account: Account, op: Op, call: Call<Op> = {}) {
-  const { data } = await tryGateways(call.at ? [call.at] : account.gateways, op.isIdempotent, async (gateway) => {
+  const attempt = async (gateway: Gateway) => {
     const body = await readResponse(await send(account, gateway, op, call));
     if (body === undefined || op.response === undefined) return { data: body };
     const parsed = op.response.safeParse(body);
     if (parsed.success) return { data: parsed.data };
     throw new LatticeError('UNREACHABLE', `${gateway.id ?? gateway.http} sent an invalid response.`);
-  });
+  };
+  const { data } = await tryGateways(call.at ? [call.at] : account.gateways, op.isIdempotent, attempt, call.signal);
   return data as Output<Op, 'response'> | undefined;
 }
 
@@ -55,10 +56,11 @@ export function raceGateways<Op extends Operation>(account: Account, op: Op, cal
 
 /** Like callGateways, but resolves with the raw response, to be read as a stream. */
 export function openAtGateways<Op extends Operation>(account: Account, op: Op, call: Call<Op> = {}): Promise<Response> {
-  return tryGateways(call.at ? [call.at] : account.gateways, op.isIdempotent, async (gateway) => {
+  const attempt = async (gateway: Gateway) => {
     const response = await send(account, gateway, op, call);
     return response.ok ? response : readResponse(response).then(() => undefined);
-  });
+  };
+  return tryGateways(call.at ? [call.at] : account.gateways, op.isIdempotent, attempt, call.signal);
 }
 
 /** Sends one request to one gateway, and rejects as siteRequest does. */

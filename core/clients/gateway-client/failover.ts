@@ -9,6 +9,11 @@ export function passOver(gateways: readonly object[]): void {
   preferred.set(gateways, ((preferred.get(gateways) ?? 0) + 1) % gateways.length);
 }
 
+/** Makes the next request start at `gateway`. */
+export function prefer(gateways: readonly object[], gateway: object): void {
+  preferred.set(gateways, gateways.indexOf(gateway));
+}
+
 /** Whether `fetch` failed before it had a connection. An established one can also end in EHOSTUNREACH or ETIMEDOUT. */
 export function neverSent(error: unknown): boolean {
   const cause = (error as Error | undefined)?.cause;
@@ -25,6 +30,7 @@ export async function tryGateways<Gateway extends { http: string }, T>(
   gateways: readonly Gateway[],
   isIdempotent: boolean,
   attempt: (gateway: Gateway) => Promise<T | undefined>,
+  signal?: AbortSignal,
 ): Promise<T> {
   const first = preferred.get(gateways) ?? 0;
   let fault: LatticeError | undefined;
@@ -42,6 +48,8 @@ export async function tryGateways<Gateway extends { http: string }, T>(
       else if (wasSent || gateways.length === 1)
         fault = new LatticeError(mayBeDone ? 'COORDINATION_TIMEOUT' : 'UNREACHABLE', what, { cause });
     }
+    // The caller's abort says nothing about this gateway or the rest.
+    if (signal?.aborted) break;
     preferred.set(gateways, gateways.indexOf(gateway) + 1);
     if (mayBeDone) break;
   }

@@ -1,5 +1,5 @@
 export { type Account, type Call, callGateways, findAtGateways, openAtGateways, raceGateways, send } from './client.ts';
-export { neverSent, passOver, tryGateways } from './failover.ts';
+export { neverSent, passOver, prefer, tryGateways } from './failover.ts';
 export { type Input, type Operation, type Output, operation, type PathParams } from './operation.ts';
 export { type Fetch, gatewayRequest } from './request.ts';
 export { errorOf, errorSchema, readResponse } from './responses.ts';
