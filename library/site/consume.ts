@@ -18,18 +18,20 @@ export interface ConsumeOptions {
   onRetry?: ((error: Error) => void) | undefined;
 }
 
-export interface ConsumedReading {
+type StoredValues = Record<string, number | string | boolean | null>;
+
+export interface ConsumedReading<T = StoredValues> {
   /** The same at every delivery and on every node. A stored reading can gain or change values, so upsert on it. */
   key: string;
   site: string;
   device: string;
   time: Date;
   /** As stored: a boolean is 0 or 1, and an unavailable sensor null. */
-  values: Record<string, number | string | boolean | null>;
+  values: T;
 }
 
-export interface Batch {
-  readings: ConsumedReading[];
+export interface Batch<T = StoredValues> {
+  readings: ConsumedReading<T>[];
   /** What the consumer cannot get any more, and changes to what it got. A batch may have only events. */
   events: ConsumerEvent[];
   /** Covers this batch and all before it. Save it in the transaction that saves the readings, and pass it to `consume`. */
@@ -43,8 +45,11 @@ const OPTIONS = ['from', 'where', 'position', 'signal', 'onRetry'];
 /** The errors that waiting does not fix. */
 const FINAL = ['USAGE', 'REQUEST_INVALID', 'AUTH_FAILED', 'OPERATOR_REQUIRED', 'OUT_OF_SCOPE', 'TRIAL_COPY'];
 
-export function consumeWith(link: Link): (name: string, options?: ConsumeOptions) => AsyncGenerator<Batch, void> {
-  return async function* consume(name, options = {}) {
+export function consumeWith(link: Link) {
+  return async function* consume<T extends object = StoredValues>(
+    name: string,
+    options: ConsumeOptions = {},
+  ): AsyncGenerator<Batch<T>, void> {
     const unknown = Object.keys(options).find((key) => !OPTIONS.includes(key));
     if (unknown) throw new LatticeError('USAGE', `consume has no option ${unknown}. It takes ${OPTIONS.join(', ')}.`);
     const signal = AbortSignal.any([link.signal, ...(options.signal ? [options.signal] : [])]);
@@ -100,7 +105,7 @@ export function consumeWith(link: Link): (name: string, options?: ConsumeOptions
       const [before, { series, events, position: reached }] = [position, batch];
       position = reached;
       if (series.length + events.length > 0)
-        yield { readings: readingsOf(series), events, position, commit: () => commit(reached) };
+        yield { readings: readingsOf(series) as ConsumedReading<T>[], events, position, commit: () => commit(reached) };
       // Progress without readings is committed too, or a consumer of a few devices would seem to lag.
       else if (wanted === before && committed !== reached) await commit(reached);
       if (isFailing)

@@ -170,7 +170,7 @@ export function describeBackend(project: string, executable: () => string): void
       writeFileSync(join(source, 'mistakes.ts'), mistakes);
       const tsc = [
         join(ROOT, 'node_modules/typescript/bin/tsc'),
-        ...'--noEmit --module nodenext --types node'.split(' '),
+        ...'--noEmit --module nodenext --types node --allowImportingTsExtensions'.split(' '),
       ];
       const files = ['backend.ts', 'readme.ts', 'client.ts', 'mistakes.ts'];
       const checked = runAsUser(source, process.execPath, ...tsc, '--lib', 'esnext', '--ignoreConfig', ...files);
