@@ -7,7 +7,7 @@ import { bundleScript, loadAssets } from '../dashboards/console/http/assets.ts';
 import { motesFile } from '../device-sim/replay/motes.ts';
 import { buildShim } from '../firmware-shim/flash/shim-bundle.ts';
 import packageJson from '../package.json' with { type: 'json' };
-import { buildTypes, bundleForBrowsers, withoutSchemas } from './library.ts';
+import { bundleForBrowsers, withoutSchemas } from './library.ts';
 import { sbomOf } from './sbom.ts';
 
 /*
@@ -94,7 +94,6 @@ await build({
 });
 const browser = await bundleForBrowsers();
 writeFileSync('dist/library/browser.js', browser.code);
-await buildTypes('dist/library');
 const shim = await buildShim();
 writeFileSync('dist/shim.mjs', shim.code);
 cpSync('node_modules/etcd3/proto', 'dist/etcd-proto', { recursive: true });

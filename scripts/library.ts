@@ -63,7 +63,7 @@ export async function bundleForBrowsers() {
 }
 
 /** Generates the package's types from the source. They include zod's, so a user needs no other package. */
-export async function buildTypes(dir: string): Promise<void> {
+export async function buildTypes(): Promise<void> {
   // No public type uses zod's translations, which the plugin cannot read.
   const warn = (message: unknown) => String(message).includes('/locales/') || console.warn(message);
   const { dts } = await import('rolldown-plugin-dts');
@@ -79,6 +79,12 @@ export async function buildTypes(dir: string): Promise<void> {
         logger: { info() {}, warn, error: console.error },
       }),
     ],
-    output: { dir, chunkFileNames: 'shared.d.ts', postBanner: '/// <reference lib="esnext.disposable" />' },
+    output: {
+      dir: 'dist/library',
+      chunkFileNames: 'shared.d.ts',
+      postBanner: '/// <reference lib="esnext.disposable" />',
+    },
   });
 }
+
+if (import.meta.main) await buildTypes();

@@ -5,16 +5,6 @@ import { execFileSync, spawnSync } from 'node:child_process';
  * A `prepare` script would do for all three, but npm warns of it when a user installs the tarball.
  */
 
-// Refuses a global install from a git URL. npm runs `npm install` in a temporary clone, which inherits --global: it installs no
-// dependencies, and replaces the package's destination with a link to the clone, which is deleted afterwards.
-const gitUrl = process.env['_PACOTE_NO_PREPARE_'];
-if (gitUrl !== undefined && process.env['npm_config_global'] === 'true') {
-  process.stderr.write(
-    `npm cannot build a git URL with --global. Run: npm install -g "./$(npm pack --silent '${gitUrl}')"\n`,
-  );
-  process.exit(1);
-}
-
 // Reinstalls dependencies if rolldown, which the build and the tests need, does not load, as after --omit=dev.
 if (spawnSync(process.execPath, ['--import=rolldown', '--eval=0']).status !== 0) {
   process.stderr.write("Installing the build's dependencies …\n");
@@ -23,3 +13,6 @@ if (spawnSync(process.execPath, ['--import=rolldown', '--eval=0']).status !== 0)
   });
 }
 await import('./build.ts');
+// The types take as long as the rest of the build, and only a package needs them. npm sets the second variable for a git URL.
+if (process.env['npm_lifecycle_event'] === 'prepack' || process.env['_PACOTE_NO_PREPARE_'] !== undefined)
+  await (await import('./library.ts')).buildTypes();

@@ -60,7 +60,7 @@ function steps(): void {
     git('add', '--intent-to-add', '.');
     await provideDownloads();
     // The part of `npm ci` that needs no registry.
-    await type('npm run prepare');
+    await type('npm run postprepare');
   }, TEST_TIMEOUT_MS);
   afterAll(() => lan.destroy(), TEST_TIMEOUT_MS);
 

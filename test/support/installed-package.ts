@@ -32,7 +32,10 @@ export async function packTarball(folder: string, { reuseBuild = false } = {}): 
   await copyCheckout(source);
   await symlink(join(ROOT, 'node_modules'), join(source, 'node_modules'));
   const isBuilt = reuseBuild && ENTRY !== SOURCE_ENTRY;
-  if (isBuilt) await cp(join(ROOT, 'dist'), join(source, 'dist'), { recursive: true });
+  if (isBuilt) {
+    await cp(join(ROOT, 'dist'), join(source, 'dist'), { recursive: true });
+    await runAsUser(source, 'npm', 'run', 'build:types');
+  }
   const flags = isBuilt ? ['--ignore-scripts'] : [];
   const { stdout } = await runAsUser(source, 'npm', 'pack', '--silent', ...flags, '--pack-destination', folder);
   return join(folder, stdout.trim());
