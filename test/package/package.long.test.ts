@@ -60,6 +60,9 @@ test('ships the data files and licenses, and neither tests nor TypeScript source
   expect(
     globSync(['test', '**/*.ts'], { cwd: installed, exclude: ['node_modules', 'library/examples'] }).sort(),
   ).toEqual(declarations);
+  // They import only each other, so that a user needs no other package, and a release's can be kept as fixtures.
+  const types = declarations.map((file) => readFileSync(join(installed, file), 'utf8')).join('\n');
+  expect(new Set(types.match(/(?<=^(?:import|export) .* from ["'])[^"']+/gm))).toEqual(new Set(['./shared.js']));
   const data = globSync('*/**/*.{json,yaml,csv,env,sh,service,path,conf}', {
     cwd: ROOT,
     exclude: ['node_modules', 'test', 'dist', 'scripts'],
