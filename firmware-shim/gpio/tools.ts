@@ -1,4 +1,6 @@
 import { type ExecException, execFile } from 'node:child_process';
+import { access, constants } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import type { GpioLine } from './line.ts';
@@ -60,10 +62,14 @@ export async function toolsVersion(folder: string): Promise<ToolsVersion> {
 /** Finds the line's chip by its label. Rejects with DEVICE_CALL_FAILED if the machine lacks it. */
 export async function locate(folder: string, line: GpioLine): Promise<Located> {
   const { stdout, stderr } = await promisify(execFile)(`${folder}gpiodetect`).catch((failed: ExecException) => failed);
-  // The list is incomplete if gpiodetect may not open one of the chips, and it has no paths, which may be links that udev made.
-  const unlisted = stderr || line.chip?.startsWith('/') ? line.chip : undefined;
   const chips = Array.from(`${stdout}`.matchAll(/^(gpiochip(\d+)) \[(.*)\]/gm), ([, ...names]) => names);
   const wanted = line.chip ?? chips.find(([, , label = '']) => HEADER_LABEL.test(label))?.[0] ?? 'gpiochip0';
+  // The list is incomplete if gpiodetect may not open one of the chips, and it omits udev's links, such as gpiochip4 on a Pi 5.
+  const path = resolve('/dev', wanted.replace(/^\d+$/, 'gpiochip$&'));
+  const unlisted = await access(path, constants.W_OK).then(
+    () => wanted,
+    () => undefined,
+  );
   const chip = chips.find((names) => names.includes(wanted))?.[0] ?? unlisted;
   if (chip !== undefined) return { ...line, chip };
   const found = chips.map(([name, , label]) => `${name} [${label}]`).join(', ') || `${stderr}`.trim() || 'none';

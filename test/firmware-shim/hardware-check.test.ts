@@ -55,6 +55,12 @@ it('says that an output needs gpiod', async () => {
   expect(await problem()).toContain('install gpiod');
 });
 
+it("accepts a chip that gpiodetect omits, if it is in /dev as udev's links are", async () => {
+  const { problem } = await pi([], { gpio: { outputs: { fan: { line: 18, chip: 'null' } } } });
+  await FakeGpioTools.create(sysfs.root, 2);
+  expect(await problem()).toBeUndefined();
+});
+
 it('names a GPIO chip that is missing, and an input that cannot be read', async () => {
   const { problem } = await pi([], { gpio: { outputs: { fan: 18 } } });
   await FakeGpioTools.create(sysfs.root, 2, 'gpiochip3', 'mcp23017');
