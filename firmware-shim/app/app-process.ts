@@ -4,6 +4,7 @@ import { totalmem } from 'node:os';
 import { dirname } from 'node:path';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
+import { inspect } from 'node:util';
 import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { type Clock, delay, repeat, type Timer, waitAtMost } from '../../core/base/time/index.ts';
 import { placeOf } from '../../core/device/definition/index.ts';
@@ -257,6 +258,8 @@ export class AppProcess {
     const forms = Object.values(this.#options.secrets ?? {}).flatMap((it) => [
       ...it.split(/\r?\n/),
       encodeURIComponent(it.toWellFormed()),
+      new URLSearchParams({ '': it }).toString().slice(1),
+      ...[JSON.stringify(it), inspect(it)].map((quoted) => quoted.slice(1, -1)),
     ]);
     const longestFirst = forms.filter(({ length }) => length >= MASKED_LENGTH_MIN).sort((a, b) => b.length - a.length);
     return longestFirst.reduce((masked, form) => masked.replaceAll(form, '***'), text);

@@ -32,7 +32,7 @@ export default {
     const keyLength = secrets.API_KEY.length;
     if (!isSimulated) {
       writeFileSync('key', secrets.API_KEY);
-      console.log('calling with', secrets.API_KEY);
+      console.log('calling with', secrets.API_KEY, secrets, JSON.stringify(secrets), String(new URLSearchParams(secrets)));
     }
     return { read: () => ({ weight: 40, frameCount: settings.frames, keyLength }) };
   },
@@ -95,7 +95,7 @@ it('sets up an empty site from one folder, whose later devices get their profile
     250,
   );
 
-  write('key.txt', 'open-sesame-2\n');
+  write('key.txt', 'open "sesame\\\n');
   expect(await apply()).toMatchObject({ code: 0, stderr: '' });
   for (const device of devices) await has(device, { keyLength: 13 });
   expect(await node.json('deployment list')).toMatchObject([{ selector: 'profile hive', running: 1 }]);
@@ -106,7 +106,7 @@ it('sets up an empty site from one folder, whose later devices get their profile
   const keyFile = join(folder, 'pi/app/home/key');
   rmSync(keyFile);
   await startPi(node.broker(0).port);
-  await eventually(() => expect(readFileSync(keyFile, 'utf8')).toBe('open-sesame-2'));
+  await eventually(() => expect(readFileSync(keyFile, 'utf8')).toBe('open "sesame\\'));
   expect(ring.last(200).join()).toContain('calling with ***');
   expect(ring.last(200).join() + node.stderr).not.toContain('sesame');
 });
