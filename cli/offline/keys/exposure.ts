@@ -48,7 +48,7 @@ const EXPOSURES = {
     'Change the password at the server. Then: lattice backups --remote URL, and lattice backups --sheet',
   ],
   'other-services': [
-    'The site holds its logins at other services: webhooks, ntfy topics, mail, the heartbeat, single sign-on, polled URLs, bridges, external databases.',
+    'The site holds its logins at other services: webhooks, ntfy topics, mail, the heartbeat, single sign-on, polled URLs, bridges, external databases, and those in lattice secret list.',
     'Change each where it was issued, and then in Lattice.',
   ],
   'server-key': [
