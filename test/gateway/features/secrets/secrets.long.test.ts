@@ -8,6 +8,7 @@ import { SECRETS } from '../../../../core/operations/secrets.ts';
 import { connect, defineDevice } from '../../../../library/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { TestCommand, TestSite } from '../../../support/in-process/index.ts';
+import { direct } from '../tokens/support.ts';
 
 let site: TestSite;
 beforeAll(async () => {
@@ -127,6 +128,24 @@ it("gives a profile's secret by what operators have set, and takes it back", asy
 
   await call(PROFILES.remove, { params: { name: 'orchard' } });
   expect(await site.node.cli('secret list')).not.toContain('orchard');
+});
+
+it('lets no scoped user list secrets, or move a device to where it would get one', async () => {
+  await add('e-1');
+  await site.node.cli('device set e-1 --location Yard');
+  const { password } = await site.node.json('user add grower --role staff --location Yard --location Vault');
+  const statusOf = async (route: string, body?: object) =>
+    (await direct(site.node, { username: 'grower', password }, route, body)).status;
+  expect(await statusOf('GET /device-labels')).toBe(200);
+  expect(await statusOf('GET /secrets')).toBe(403);
+  for (const [path, body] of [
+    ['/devices/home/e-1/label', { location: 'Vault' }],
+    ['/device-selection/label', { location: 'Vault' }],
+    ['/devices/home/e-1/rename', { to: 'a-9' }],
+    ['/locations/rename', { from: 'Yard', to: 'Vault' }],
+    ['/profiles', { name: 'orchard', devices: ['e-1'] }],
+  ] as const)
+    expect(await statusOf(`POST ${path}`, body), path).toBe(403);
 });
 
 it('refuses a value past the limits', async () => {
