@@ -99,7 +99,9 @@ const response = z
     failingMax: z.number(),
     by: z.string(),
     startedAtMs: z.number(),
-    phase: z.enum(['telling', 'watching', 'halting', 'halted', 'done']),
+    phase: z
+      .enum(['telling', 'watching', 'halting', 'halted', 'waiting', 'done'])
+      .describe('`waiting`: its waves have ended, but some devices are `absent`.'),
     reason: z.string().exactOptional(),
     wave: z.int().describe('The current wave (a batch of devices that are updated together), counted from 1.'),
     waves: z.array(z.object({ devices: z.int(), updated: z.int(), failed: z.int(), away: z.int(), waiting: z.int() })),
@@ -148,6 +150,7 @@ const deploymentSchema = z
     version: z.int(),
     selector: z.string().describe('Its devices, or its profile, in words.'),
     isHalted: z.boolean(),
+    hasRelease: z.boolean().describe('False if its release was removed. No further device then gets the program.'),
     devices: z.int().describe('The devices for which no other deployment takes precedence.'),
     running: z.int().describe('Those of them that have reported the program as installed.'),
     by: z.string(),

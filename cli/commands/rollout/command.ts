@@ -46,7 +46,7 @@ Sends the file, its local imports and the npm packages that it imports, as they 
 program, and rolls back one that is unhealthy. The deployment stands: a Pi that matches later gets the program too.
 Ctrl-C leaves the rollout running. Recorded in the audit log.
 
-Exit code 1 if the rollout halted or a device failed.
+Exit code 1 if the rollout halted, a device failed, or no Pi was online to try the program (unless --no-wait).
 
 Examples:
   $ lattice deploy greenhouse.ts --device 'gh-*'

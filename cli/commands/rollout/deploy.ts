@@ -9,7 +9,7 @@ import { selectedAmong } from '../../clients/selection.ts';
 import { shutdownSignal } from '../../clients/site.ts';
 import { collectProgram } from '../deploy/collect.ts';
 import { NAME_LENGTH_MAX, nameOf, publishProgram, say, warn } from '../deploy/program.ts';
-import { atSites, beginRollout, type StartOptions, textOf } from './rollouts.ts';
+import { atSites, beginRollout, hasEnded, type StartOptions, sumOf, textOf } from './rollouts.ts';
 
 interface DeployOptions extends Omit<StartOptions, 'artifact'> {
   file?: string;
@@ -22,7 +22,7 @@ interface DeployOptions extends Omit<StartOptions, 'artifact'> {
 
 const POLL_MS = 1_000;
 
-/** Exit code 1 if the rollout halted or a device failed. Throws USAGE, DEVICE_DEFINITION_INVALID, ROLLOUT_BUSY and others. */
+/** Exit code 1 if the rollout halted, a device failed, or the command waited and no device was updated. Throws USAGE, DEVICE_DEFINITION_INVALID, ROLLOUT_BUSY and others. */
 export async function deploy(options: DeployOptions): Promise<number> {
   const { file, include = [] } = options;
   if ((file === undefined) !== (options.remove === true))
@@ -44,7 +44,9 @@ export async function deploy(options: DeployOptions): Promise<number> {
   if (!hasEnded(view)) say(`The rollout continues. See \`lattice rollout status ${view.id}\`.`);
   const hasFailed = view.phase === 'halted' || view.failures.length > 0;
   if (hasFailed && file !== undefined) say("`lattice device logs NAME` shows a device's log.");
-  return hasFailed || (options.wait && !hasEnded(view)) ? EXIT.failed : EXIT.ok;
+  const isUntried = view.phase === 'waiting' && sumOf(view, 'updated') === 0;
+  if (isUntried) say('No Pi has run the program yet. The deployment stands, so each gets it when it connects.');
+  return hasFailed || (options.wait && (isUntried || !hasEnded(view))) ? EXIT.failed : EXIT.ok;
 }
 
 /** The platforms of the selected Pis. Throws USAGE if a name or pattern selects none. */
@@ -56,8 +58,6 @@ async function platformsOf(options: DeployOptions): Promise<Map<string, string>>
   for (const device of omitted) say(`Omitted ${device}: its shim is too old, or has updates off.`);
   return new Map(Object.entries(platforms));
 }
-
-const hasEnded = ({ phase }: RolloutView): boolean => phase === 'done' || phase === 'halted';
 
 /** Prints each change until the rollout ends or the user interrupts. */
 async function follow(options: DeployOptions, started: RolloutView): Promise<RolloutView> {
@@ -78,10 +78,10 @@ async function follow(options: DeployOptions, started: RolloutView): Promise<Rol
   return view;
 }
 
-function progressOf({ wave, waves, pending, failures }: RolloutView): string[] {
-  const sum = (key: 'updated' | 'devices'): number => waves.reduce((total, one) => total + one[key], 0);
+function progressOf(view: RolloutView): string[] {
+  const { wave, waves, pending, failures } = view;
   return [
-    `Wave ${wave} of ${waves.length}: ${sum('updated')} of ${sum('devices')} updated.`,
+    `Wave ${wave} of ${waves.length}: ${sumOf(view, 'updated')} of ${sumOf(view, 'devices')} updated.`,
     ...pending.map(({ device, state }) => `  ${device}: ${state}`),
     ...failures.map(({ device, reason }) => `  ${device}: failed: ${reason}`),
   ];

@@ -73,9 +73,9 @@ export async function changeRollout(options: Options & { id: string; change: 'ha
 
 export async function listDeployments(options: Options): Promise<number> {
   const all = await callSite(options, DEPLOYMENTS.list);
-  const rows = all.map(({ id, program, version, selector, running, devices, isHalted, by }) => [
+  const rows = all.map(({ id, program, version, selector, running, devices, isHalted, hasRelease, by }) => [
     ...[id, `${program}@${version}`, selector],
-    ...[`${running} of ${devices}`, isHalted ? 'HALTED' : 'standing', by],
+    ...[`${running} of ${devices}`, isHalted ? 'HALTED' : hasRelease ? 'standing' : 'NO RELEASE', by],
   ]);
   const text = table(['ID', 'PROGRAM', 'FOR', 'INSTALLED', 'STATE', 'BY'], rows);
   return printResult(options.json, all, all.length === 0 ? 'There are no deployments.' : text);
@@ -91,39 +91,38 @@ function print(json: boolean, view: RolloutView): void {
   printResult(json, view, textOf);
 }
 
-const PHASES: Record<RolloutView['phase'], string> = {
+const PHASES: Record<Exclude<RolloutView['phase'], 'waiting' | 'done'>, string> = {
   telling: 'in progress',
   watching: 'in progress',
   halting: 'halting',
   halted: 'HALTED',
-  done: 'done',
 };
 
 const devicesText = (count: number): string => `${count} ${count === 1 ? 'device' : 'devices'}`;
 
-export function textOf({
-  id,
-  name,
-  version,
-  phase,
-  reason,
-  wave,
-  waves,
-  failures,
-  pending,
-  absent = 0,
-}: RolloutView): string {
+export const sumOf = ({ waves }: RolloutView, key: keyof RolloutView['waves'][number]): number =>
+  waves.reduce((sum, one) => sum + one[key], 0);
+export const hasEnded = ({ phase }: RolloutView): boolean => ['waiting', 'done', 'halted'].includes(phase);
+
+function stateOf(view: RolloutView): string {
+  const { phase, absent = 0 } = view;
+  if (phase !== 'waiting' && phase !== 'done') return PHASES[phase];
+  const [updated, failed, away] = [sumOf(view, 'updated'), sumOf(view, 'failed'), sumOf(view, 'away')];
+  const but = failed === 0 ? '' : `, but it has FAILED on ${devicesText(failed)}`;
+  if (phase === 'waiting')
+    return `has updated ${devicesText(updated)}, and waits for ${devicesText(absent + away)}${but}`;
+  if (sumOf(view, 'devices') === 0) return 'ended without updating a device. See `lattice deployment list`';
+  return `done${away === 0 ? '' : ` except for ${away} offline`}${but}`;
+}
+
+export function textOf(view: RolloutView): string {
+  const { id, name, version, phase, reason, wave, waves, failures, pending } = view;
   const rows = waves.map((one, at) => [
-    `${at + 1}${at + 1 === wave && phase !== 'done' ? ' *' : ''}`,
+    `${at + 1}${at + 1 === wave && phase !== 'done' && phase !== 'waiting' ? ' *' : ''}`,
     ...[one.devices, one.updated, one.failed, one.away, one.waiting].map(String),
   ]);
-  const failed = phase === 'done' ? waves.reduce((sum, one) => sum + one.failed, 0) : 0;
-  const but = failed === 0 ? '' : `, but it has FAILED on ${devicesText(failed)}`;
-  const isEmpty = waves.every(({ devices }) => devices === 0);
-  const awaits = `waits for ${devicesText(absent)} to connect`;
-  const state = phase !== 'done' || absent === 0 ? PHASES[phase] : isEmpty ? awaits : `is done so far, and ${awaits}`;
   return [
-    `${id}: ${plainName(name)}@${version} ${state}${but}${reason === undefined ? '.' : `. ${escapeField(reason)}`}`,
+    `${id}: ${plainName(name)}@${version} ${stateOf(view)}${reason === undefined ? '.' : `. ${escapeField(reason)}`}`,
     table(['WAVE', 'DEVICES', 'UPDATED', 'FAILED', 'OFFLINE', 'WAITING'], rows),
     ...failures.map(({ device, reason: why }) => `${device}: ${escapeField(why)}`),
     ...pending.map(({ device, state }) => `${device}: ${escapeField(state)}`),

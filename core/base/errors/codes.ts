@@ -661,6 +661,11 @@ export const ERROR_CODES = {
     remedy: "Remove artifacts with `lattice artifact rm`, or raise the gateways' `artifacts.bytesMax`.",
   },
 
+  PROGRAM_MISSING: {
+    what: 'A profile or a deployment names a program whose release was removed, or was never uploaded.',
+    remedy:
+      'Upload it with `lattice apply` or `lattice deploy`, or end the deployment with `lattice deployment remove`.',
+  },
   ROLLOUT_BUSY: {
     what: 'A rollout of this artifact is in progress.',
     remedy: 'Wait for it to finish, or stop it with `lattice rollout halt`.',

@@ -219,6 +219,7 @@ export function isDeviceProblem({ code }: { code: string }): boolean {
     'AUTOMATION_UNCONFIRMED',
     'AUTOMATION_UNSAVED',
     'ROLLOUT_HALTED',
+    'PROGRAM_MISSING',
     'VERSION_MISMATCH',
     'DEVICE_REFUSED',
     'ALERT_NO_DATA',

@@ -87,6 +87,10 @@ const BY_CODE: Record<string, Wording> = {
   ],
   DENY_INCOMPLETE: ({ user, filter }) =>
     `The user ${user} is denied ${filter} over MQTT, but can still read its devices in the console and over HTTP.`,
+  PROGRAM_MISSING: ({ program, profile, deployment }) => [
+    `The site does not have the program ${program} of the ${profile ? `profile ${profile}` : `deployment ${deployment}`}.`,
+    'No further Pi gets it.',
+  ],
   ROLLOUT_HALTED: ({ rollout, updated, devices, failed, cause }) => [
     `The rollout ${rollout} is halted (${updated} of ${devices} updated, ${failed} failed).`,
     text(cause),

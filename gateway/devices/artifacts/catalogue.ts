@@ -25,13 +25,15 @@ const artifactKey = (site: string, name: string, version: number): string =>
 export const newestKey = (site: string, name: string): string =>
   `${RELEASES_PREFIX}versions/${site}/${isApp(name) ? APP_PREFIX : name}`;
 
-const recordSchema = z.object({ release: releaseSchema, atMs: z.number() });
+const recordSchema = z.object({ release: releaseSchema, atMs: z.number(), origin: z.string().optional() });
 
 export interface Artifact {
   manifest: Manifest;
   release: Release;
   /** Publication time, in epoch ms. */
   atMs: number;
+  /** The other site that has published it here, for a rollout of its own. */
+  origin?: string | undefined;
 }
 
 export interface CatalogueOptions {
@@ -110,6 +112,7 @@ export async function planPublish(
   site: string,
   release: Release,
   nowMs: number,
+  origin?: string,
 ): Promise<Publication> {
   const { name, version } = checkedManifest(release);
   const keys = [artifactKey(site, name, version), newestKey(site, name)];
@@ -129,7 +132,7 @@ export async function planPublish(
   return {
     compare: [unchanged(keys[0] as string, standing), unchanged(keys[1] as string, newest)],
     operations: [
-      { op: 'put', key: keys[0] as string, value: JSON.stringify({ release, atMs: Math.round(nowMs) }) },
+      { op: 'put', key: keys[0] as string, value: JSON.stringify({ release, atMs: Math.round(nowMs), origin }) },
       { op: 'put', key: keys[1] as string, value: String(version) },
     ],
   };
@@ -138,8 +141,8 @@ export async function planPublish(
 /** Undefined for a record that this version cannot read. */
 function artifactOf(value: string): Artifact | undefined {
   try {
-    const { release, atMs } = recordSchema.parse(JSON.parse(value));
-    return { release, atMs, manifest: checkedManifest(release) };
+    const record = recordSchema.parse(JSON.parse(value));
+    return { ...record, manifest: checkedManifest(record.release) };
   } catch {
     return undefined;
   }

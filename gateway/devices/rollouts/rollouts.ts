@@ -4,7 +4,7 @@ import { matchesPattern } from '../../../core/history/index.ts';
 import { isApp, plainName, type RolloutView } from '../../../core/operations/updates.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import type { Operation } from '../../cluster/coordination/index.ts';
+import type { Operation, ReadOptions } from '../../cluster/coordination/index.ts';
 import type { SiteChange } from '../../cluster/transactions/index.ts';
 import { type Artifacts, gatewayAddresses, planPublish } from '../artifacts/index.ts';
 import type { Sites } from '../multi-site/index.ts';
@@ -47,10 +47,10 @@ export interface RolloutsOptions extends Omit<RolloutRunnerOptions, 'sites' | 'a
   canUpdate: (ownName: string, artifact: string) => boolean;
   /** Limits the devices that a pattern selects for a program. */
   mayRunApps?: (ownName: string) => boolean;
-  /** Whether a device that was absent at a rollout's start may still need its release. */
-  isAwaited?: (ownName: string, plan: Plan) => boolean;
-  /** Whether a deployment still exists. */
-  stands?: (deployment: string) => boolean;
+  /** Why a device that was absent at a rollout's start still lacks its release. Undefined if it no longer needs it. */
+  whyAwaited?: (ownName: string, plan: Plan) => string | undefined;
+  /** The ids of the standing deployments. */
+  deployments?: (read?: ReadOptions) => Promise<string[]>;
 }
 
 export interface RolloutRequest {
@@ -105,11 +105,13 @@ export class Rollouts {
   }
 
   async #noteHalted(all: readonly Rollout[]): Promise<void> {
+    const isAnyHalted = all.some(({ progress }) => progress.phase === 'halted');
+    const standing = isAnyHalted ? await this.#options.deployments?.({ consistency: 'serializable' }) : [];
     const stopped = all.filter((rollout, at) => {
       const { plan, progress } = rollout;
       if (progress.phase !== 'halted') return false;
       // A halted deployment also withholds its program from new devices, so a fix for only some devices does not end the problem.
-      if (plan.deployment !== undefined) return this.#options.stands?.(plan.deployment) && !isOvertaken(rollout, all);
+      if (plan.deployment !== undefined) return standing?.includes(plan.deployment) && !isOvertaken(rollout, all);
       return !all.slice(at + 1).some((later) => competes(later.plan, plan));
     });
     const kept = await Promise.all(stopped.map(({ plan }) => this.#options.artifacts.get(plan.name, plan.version)));
@@ -126,7 +128,8 @@ export class Rollouts {
 
   /** Oldest first. */
   async list(): Promise<RolloutView[]> {
-    return (await readRollouts(this.#options.group)).map((rollout, _, all) => this.#view(rollout, all));
+    const [all, standing] = [await readRollouts(this.#options.group), await this.#options.deployments?.()];
+    return all.map((rollout) => this.#view(rollout, all, standing));
   }
 
   /**
@@ -226,13 +229,13 @@ export class Rollouts {
 
   /** Publishes the release's record to the devices' sites. Their gateways fetch the artifact's chunks themselves. */
   async #publishElsewhere(release: Parameters<typeof planPublish>[2], devices: readonly string[]): Promise<void> {
-    const { sites, clock } = this.#options;
+    const { sites, clock, site: own } = this.#options;
     const change = new Map<string, SiteChange>();
     for (const site of new Set(devices.map((device) => device.split('/')[0] as string))) {
       const group = sites.groups.get(site);
       if (group === undefined)
         throw new LatticeError('COORDINATION_REJECTED', `Unknown site ${site}. ${otherSiteAdvice(site)}`);
-      const one = await planPublish(group, site, release, clock.wallMs());
+      const one = await planPublish(group, site, release, clock.wallMs(), site === own ? undefined : own);
       if (one.operations.length > 0) change.set(site, one);
     }
     if (change.size > 0) await sites.transactor.commit(change);
@@ -260,19 +263,22 @@ export class Rollouts {
 
   async #viewOf(id: string): Promise<RolloutView> {
     const rollout = (await readRollouts(this.#options.group)).find(({ plan }) => plan.id === id);
-    if (rollout !== undefined) return this.#view(rollout);
+    if (rollout !== undefined) return this.#view(rollout, [], await this.#options.deployments?.());
     throw new LatticeError('ROLLOUT_UNKNOWN', `There is no rollout ${id}.`);
   }
 
-  #view(rollout: Rollout, all: readonly Rollout[] = []): RolloutView {
-    const [{ plan, progress }, { outcomeOf, isOffline, isAwaited, nameOf, clock }] = [rollout, this.#options];
-    const absent = plan.absent?.filter((device) => isAwaited?.(device, plan)) ?? [];
+  #view(rollout: Rollout, all: readonly Rollout[] = [], standing: string[] = []): RolloutView {
+    const [{ plan, progress }, { outcomeOf, isOffline, whyAwaited, nameOf, clock }] = [rollout, this.#options];
+    const absent = ((standing.includes(plan.deployment ?? '') && plan.absent) || []).flatMap((device) => {
+      const state = whyAwaited?.(device, plan);
+      return state === undefined ? [] : { device: nameOf(device), state };
+    });
     const successor = progress.phase === 'halted' ? successorOf(rollout, all) : undefined;
     const outcomeAt = (place: number): Outcome => outcomeOf(plan.devices[place] as string, plan, progress);
     const told = deviceStatuses(plan, progress, outcomeAt, clock.wallMs());
     const { id, name, version, failingMax, by, startedAtMs } = plan;
-    const failures = told.flatMap((standing, place) =>
-      standing.is === 'failed' ? [{ device: nameOf(plan.devices[place] as string), reason: standing.reason }] : [],
+    const failures = told.flatMap((status, place) =>
+      status.is === 'failed' ? [{ device: nameOf(plan.devices[place] as string), reason: status.reason }] : [],
     );
     const pending = told
       .flatMap(({ is }, place) => (progress.phase === 'watching' && (is === 'waiting' || is === 'away') ? [place] : []))
@@ -292,7 +298,7 @@ export class Rollouts {
       failingMax,
       by,
       startedAtMs,
-      phase: progress.phase,
+      phase: progress.phase === 'done' && absent.length > 0 ? 'waiting' : progress.phase,
       wave: progress.wave + 1,
       ...(progress.reason === undefined
         ? {}
@@ -302,10 +308,7 @@ export class Rollouts {
         return countsOf(to - from, told.slice(from, to));
       }),
       failures: failures.slice(0, LISTED_MAX),
-      pending: [
-        ...pending,
-        ...absent.slice(0, LISTED_MAX).map((device) => ({ device: nameOf(device), state: 'not connected' })),
-      ],
+      pending: [...pending, ...absent.slice(0, LISTED_MAX)],
       ...(absent.length > 0 && { absent: absent.length }),
       ...(successor && { replacedBy: successor.id }),
     };

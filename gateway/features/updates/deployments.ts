@@ -17,6 +17,8 @@ import {
 } from '../../../core/operations/updates.ts';
 import { selects } from '../../../core/protocol/devices/selector.ts';
 import { matchesPattern } from '../../../core/protocol/index.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import type { Collection } from '../../collections/index.ts';
 import type { Artifact, Artifacts } from '../../devices/artifacts/index.ts';
@@ -67,13 +69,15 @@ const digestOf = ({ label, root }: Manifest): string => (label?.startsWith('sha2
 /** The releases with this content, the newest first. */
 const releasesOf = (all: Artifact[], { name, digest }: Pick<Deployment, 'name' | 'digest'>): Artifact[] =>
   all.filter(({ manifest }) => manifest.name === name && digestOf(manifest) === digest).reverse();
-const hasRelease = (all: Artifact[], one: Deployment): boolean => releasesOf(all, one).length > 0;
+const hasRelease = (all: Artifact[], one: Pick<Deployment, 'name' | 'digest'>): boolean =>
+  releasesOf(all, one).length > 0;
 const isAmong = (releases: Artifact[], version: number | undefined): boolean =>
   releases.some(({ manifest }) => manifest.version === version);
 
 export class Deployments {
+  /** On the leader, as of its last look. */
+  findings: Finding[] = [];
   readonly #options: Options;
-  #ids: Set<string> | undefined;
   #nextLookMs = 0;
   #fleetSize = 0;
 
@@ -81,16 +85,17 @@ export class Deployments {
     this.#options = options;
   }
 
-  /** On the leader, as of its last look. */
-  stands(id: string): boolean {
-    return this.#ids?.has(id) ?? true;
+  async ids(read?: ReadOptions): Promise<string[]> {
+    return (await this.#all(read)).map(({ id }) => id);
   }
 
-  isAwaited(key: string, version: number): boolean {
+  whyAwaited(key: string, version: number): string | undefined {
     const [pi, { devices }] = [this.#options.evidenceOf(key), this.#options];
     if (pi.meta === undefined && pi.lastSeenMs === undefined)
-      return devices.hasLogin(devices.nameOf(key.slice(key.indexOf('/') + 1)));
-    return mayRunApps(pi.meta) && !isOnline(pi) && wantedVersion(pi) < version;
+      return devices.hasLogin(devices.nameOf(key.slice(key.indexOf('/') + 1))) ? 'not connected' : undefined;
+    if (!mayRunApps(pi.meta) || Math.max(wantedVersion(pi), heldVersion(pi)) >= version) return undefined;
+    if (!isOnline(pi)) return 'not connected';
+    return pi.meta?.runsApps ? 'waiting for a later rollout' : 'its shim is too old, or has updates off';
   }
 
   /** The newest release of each program that a deployment or a profile needs. */
@@ -111,14 +116,14 @@ export class Deployments {
 
   async list(): Promise<DeploymentView[]> {
     const [all, releases] = [await this.#all(), await this.#options.artifacts.list()];
-    const active = all.filter((one) => hasRelease(releases, one));
-    const byWinner = Map.groupBy(await this.#pis(active, await this.#profiles()), ({ deployments }) => deployments[0]);
+    const byWinner = Map.groupBy(await this.#pis(all, await this.#profiles()), ({ deployments }) => deployments[0]);
     return all.map((one) => {
       const [{ id, version, profile, selector, isHalted, by }, pis = []] = [one, byWinner.get(one)];
       const own = releasesOf(releases, one);
       const running = pis.map(reportOf).filter((it) => it?.state === 'done' && isAmong(own, it.version)).length;
       const words = profile ? `profile ${profile}` : [...selector.devices, ...(selector.where ?? [])].join(' ');
-      return { id, program: plainName(one.name), version, selector: words, isHalted, devices: pis.length, running, by };
+      const state = { isHalted, hasRelease: own.length > 0, devices: pis.length, running };
+      return { id, program: plainName(one.name), version, selector: words, ...state, by };
     });
   }
 
@@ -157,8 +162,10 @@ export class Deployments {
     const { clock, artifacts } = this.#options;
     if (clock.monotonicMs() < this.#nextLookMs) return true;
     const local = { consistency: 'serializable' } as const;
-    this.#ids = new Set((await this.#all(local)).map(({ id }) => id));
-    if (this.#ids.size + (await this.#profiles(local)).length === 0) return false;
+    if ((await this.#all(local)).length + (await this.#profiles(local)).length === 0) {
+      this.findings = [];
+      return false;
+    }
     this.#nextLookMs = clock.monotonicMs() + Math.max(LOOK_MS.min, this.#fleetSize * LOOK_MS.perDevice);
     // The records are read first, so that the releases include all of theirs.
     const [stored, profiles, releases] = [
@@ -167,13 +174,21 @@ export class Deployments {
       await artifacts.list({ isFresh: true }),
     ];
     const all = await this.#settle(stored, rollouts, profiles, releases);
+    this.findings = [...profiles, ...all.filter(({ profile }) => !profile)]
+      .filter((one) => !hasRelease(releases, one))
+      .map(missingRelease);
+    const foreign = releases.filter(({ origin }) => origin !== undefined);
     const due = Map.groupBy(await this.#pis(all, profiles), (pi) => {
       if (!isOnline(pi) || !pi.meta?.runsApps) return undefined;
       const [winner] = pi.deployments;
       // During a halt, a Pi that has no program gets the last one that worked.
       const fallback = heldVersion(pi) === 0 ? pi.deployments.find((one) => one.isProven && !one.isHalted) : undefined;
       const target = winner?.isHalted ? fallback : winner;
-      return target && !isAmong(releasesOf(releases, target), wantedVersion(pi)) ? target : undefined;
+      if (target === undefined) return undefined;
+      const [own, wanted] = [releasesOf(releases, target), wantedVersion(pi)];
+      // Another site's rollout is no deployment here, but it too wins if it is the later one.
+      const isOverridden = wanted > target.version && isAmong(foreign, wanted);
+      return own.length === 0 || isAmong(own, wanted) || isOverridden ? undefined : target;
     });
     for (const [one, pis] of due) {
       if (one === undefined || rollouts.some((it) => it.plan.deployment === one.id && !isOver(it.progress))) continue;
@@ -215,7 +230,7 @@ export class Deployments {
         known && isKept(one) ? { ...known, isProven, isHalted } : undefined,
       );
     }
-    return all.filter((one) => isKept(one) && hasRelease(releases, one));
+    return all.filter(isKept);
   }
 
   async #follow({ id, name, pace, by, isProven }: Deployment, pis: Pi[], newest: Artifact): Promise<void> {
@@ -269,6 +284,11 @@ export class Deployments {
       return (pi.meta ? mayRunApps(pi.meta) : pi.lastSeenMs === undefined) ? pi : [];
     });
   }
+}
+
+function missingRelease(one: Deployment | ProfileProgram): Finding {
+  const subject = 'id' in one ? { deployment: one.id } : { profile: one.profile };
+  return findingOf('PROGRAM_MISSING', subject, { program: plainName(one.name) });
 }
 
 function recordOf(

@@ -98,8 +98,8 @@ async function start({
     matching: (where) => devices.matching(where),
     nameOf,
     ownName: renamed(devices.ownName),
-    isAwaited: (device, { version }) => deployments.isAwaited(device, version),
-    stands: (deployment) => deployments.stands(deployment),
+    whyAwaited: (device, { version }) => deployments.whyAwaited(device, version),
+    deployments: (read) => deployments.ids(read),
     reconcile: (all) => deployments.reconcile(all),
   });
   const deployments = new Deployments({
@@ -131,6 +131,10 @@ async function start({
       // A device must not be able to use up the versions.
       return report && report.version < ARTIFACT_VERSION_MAX / 10 ? Math.max(highest, report.version) : highest;
     }, 0);
+  let isLeader = false;
+  agreement.onLeadership((token) => {
+    isLeader = token !== undefined;
+  });
   artifacts.start();
   rollouts.start();
   const stopped: AbortController = new AbortController();
@@ -151,7 +155,7 @@ async function start({
       router(app)(ROLLOUTS.programTargets, ({ body }) => programTargets(devices, body));
       app.addHook('onListen', async () => announce(app.server.address() as AddressInfo));
     },
-    findings: () => rollouts.findings(),
+    findings: () => [...rollouts.findings(), ...(isLeader ? deployments.findings : [])],
     fillMetrics: (registry) => artifacts.fillMetrics(registry),
     backup: async () => chunksOf(artifacts, await artifacts.list()),
     async close() {

@@ -57,6 +57,7 @@ beforeAll(async () => {
       return () => {};
     },
     scope: 'north',
+    site: 'north',
     clock: systemClock,
     log,
     pollMs: 50,
@@ -97,6 +98,7 @@ it("gives each site's devices the addresses of its gateways, which fetch the rel
   expect(await releaseOf('north')).toEqual(['shim@1', 'http://north:8181']);
   const south = artifacts.get('south') as Artifacts;
   const artifact = (await south.get('shim', 1)) ?? expect.unreachable();
+  expect([artifact.origin, (await artifacts.get('north')?.get('shim', 1))?.origin]).toEqual(['north', undefined]);
   await eventually(async () => expect(await south.check(artifact)).toMatchObject({ copiesMin: 1 }));
   updated.add(1);
   await eventually(async () => expect((await rollouts.list()).find((one) => one.id === id)?.phase).toBe('done'));

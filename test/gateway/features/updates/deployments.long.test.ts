@@ -2,10 +2,12 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { callSite } from '../../../../cli/clients/gateway-api.ts';
+import { PROFILES } from '../../../../core/operations/profiles.ts';
 import { ROLLOUTS } from '../../../../core/operations/updates.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { TestSite } from '../../../support/in-process/index.ts';
 import { lattice } from '../../../support/mesh.ts';
+import { ask, newToken } from '../enrolment/support.ts';
 import { standInPi } from './stand-in-pi.ts';
 
 let site: TestSite;
@@ -51,9 +53,9 @@ it('reaches a Pi that had not connected, one that is added, and one that comes t
   const { password } = await site.node.json('device add a-2');
   for (const device of ['a-1', 'a-2']) await site.node.cli(`device set ${device} --location Nursery`);
   expect(await deploy('mist', '--where location=Nursery')).toMatchObject({ code: 0 });
-  const { id } = await ended('mist', 'done');
+  const { id } = await ended('mist', 'waiting');
   expect(first.program).toBe('mist');
-  expect((await run(`rollout status ${id}`)).stdout).toMatch(/waits for 1 device to connect.*a-2: not connected/s);
+  expect((await run(`rollout status ${id}`)).stdout).toMatch(/waits for 1 device.*a-2: not connected/s);
 
   const [second, other] = [await connect('a-2', { password }), await connect('a-3')];
   await runs(second, 'mist');
@@ -76,7 +78,8 @@ it('waits for Pis that are all offline, and tries a canary first when they retur
     await (await connect(device)).stop();
     await availability(device, 'offline');
   }
-  expect((await deploy('broken-late', '--device b-*')).stdout).toContain('waits for 3 devices to connect');
+  const { code, stdout } = await run(`deploy ${writeProgram('broken-late')} --device b-* --json`);
+  expect([code, JSON.parse(stdout)]).toMatchObject([1, { phase: 'waiting', absent: 3 }]);
   await site.clock.advance(3_600_000, { stepMs: 600_000 });
   const pis = await Promise.all(['b-1', 'b-2', 'b-3'].map((device) => connect(device)));
   await ended('broken-late', 'halted', 2);
@@ -136,6 +139,44 @@ it('is not halted by a new Pi that is unplugged during its trial, and follows a 
   await runs(await connect('e-3'), 'pump');
   await site.clock.advance(6_000);
   expect(first.tried).toEqual(['older', 'pump']);
+});
+
+it('reaches a Pi that is approved later, and again when it gets a new card', async () => {
+  await connect('g-1');
+  await deploy('vent', '--device g-*');
+  await ended('vent', 'done');
+  const { token } = await newToken(site.node);
+  for (const [card, ...flags] of [['the first card of this Pi'], ['the second card of this Pi', '--replace']]) {
+    await ask(site.node, token, 'c3', card);
+    await site.node.cli('device approve c3 --name g-2', ...flags);
+    const { password } = await ask(site.node, token, 'c3', card);
+    const pi = await connect('g-2', { device: 'pi-c3', username: 'pi-c3', password });
+    await runs(pi, 'vent');
+    await ended('vent', 'done', 2);
+    await pi.stop();
+    await availability('g-2', 'offline');
+  }
+});
+
+it('reports a missing release, and moves no Pi to another program because of it', async () => {
+  const pi = await connect('h-1');
+  await deploy('wide', '--device h-*');
+  await ended('wide', 'done');
+  await deploy('narrow', '--device h-1');
+  const { id, version } = await ended('narrow', 'done');
+  await site.node.cli(`artifact rm _app.narrow@${version}`);
+  const body = { name: 'lost', devices: ['lost-*'], program: { name: 'pump', digest: 'sha256:0' } };
+  await callSite({ data: site.node.dataDir }, PROFILES.set, { body });
+  await eventually(async () => expect((await run('status')).stdout).toMatch(/pump of the profile lost/));
+  expect((await run('status')).stdout).toContain(`narrow of the deployment ${id}`);
+  await site.clock.advance(6_000);
+  expect(await site.node.cli('deployment list')).toMatch(/h-1 .*NO RELEASE/);
+  expect(pi.tried).toEqual(['wide', 'narrow']);
+
+  await site.node.cli(`deployment remove ${id}`);
+  await site.node.cli('profile remove lost');
+  await ended('wide', 'done', 2);
+  await eventually(async () => expect((await run('status')).stdout).not.toContain('PROGRAM_MISSING'));
 });
 
 it("rolls out a profile's program, returns to an earlier one, and lets a Pi's own deployment win", async () => {

@@ -13,6 +13,7 @@ const PHASES: Record<Rollout['phase'], [label: string, tone: Tone, action?: 'Hal
   watching: ['In progress', 'warn', 'Halt'],
   halting: ['Halting', 'bad'],
   halted: ['Halted', 'bad', 'Resume'],
+  waiting: ['Waiting for devices', 'warn'],
   done: ['Complete', 'ok'],
 };
 
