@@ -88,8 +88,9 @@ export function deliverSecrets(site: Given): () => void {
     saved: () => {
       isCurrent = false;
     },
-    current({ records, changed }) {
-      for (const key of changed) {
+    current({ records, changed, isReload }) {
+      // After a restart, `changed` omits the records that this gateway's saved copy already had.
+      for (const key of isReload ? new Set([...changed, ...records.keys()]) : changed) {
         const { name, ...owner } = placeOf(key.slice(SECRET_RECORDS.prefix.length));
         const own = byOwner.getOrInsertComputed(idOf(owner), () => new Map());
         if (records.has(key)) own.set(name, recordIn(SECRET_RECORDS, records.get(key)?.value));

@@ -148,6 +148,15 @@ it('lets no scoped user list secrets, or move a device to where it would get one
     expect(await statusOf(`POST ${path}`, body), path).toBe(403);
 });
 
+it('still has its secrets after a restart', async () => {
+  const login = await add('f-1');
+  await set({ device: 'f-1' }, 'kept');
+  await site.node.interrupt();
+  await site.node.up();
+  const { starts } = await run(login);
+  await eventually(() => expect(starts.at(-1)).toBe('kept'));
+});
+
 it('refuses a value past the limits', async () => {
   await expect(set({ device: 'd-1' }, 'ü'.repeat(4_097))).rejects.toThrow('at most 8192 bytes');
   await expect(set({ device: 'd-*' }, 'x')).rejects.toThrow('without wildcards');
