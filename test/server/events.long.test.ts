@@ -56,9 +56,9 @@ it("notifies each of zigbee2mqtt's actions from the first, shows none as current
   expect(all?.values?.[0]?.slice(1)).toEqual([90, 90]);
 });
 
-it('takes the kind from `metric set`, and ignores a retry, also after a restart', async () => {
+it('takes the kind from `metric set` before the first occurrence, and ignores a retry, also after a restart', async () => {
   const topic = 'mesh/v1/home/hive/state';
-  await publish(topic, { event: 'quiet', weight: 40 });
+  await publish(topic, { weight: 40 });
   await soon(() => shown('hive'));
   await cli('metric set hive event --kind event');
   await cli('alert add swarm --when', 'event == swarm');

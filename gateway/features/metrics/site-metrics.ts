@@ -111,7 +111,9 @@ export class SiteMetrics {
     const stored = live && metricsOf(live).includes(metric) ? undefined : await this.#withStored(device);
     const isImported = !live && stored !== undefined;
     const isSetting = Object.values(given).some((value) => value !== null);
-    const isOpen = mayWait || (!stored && isSetting && this.#options.isAwaited?.(device));
+    // An event is declared before it first occurs.
+    const isNewEvent = given.kind === 'event' && live !== undefined;
+    const isOpen = mayWait || isNewEvent || (!stored && isSetting && this.#options.isAwaited?.(device));
     const view = isOpen
       ? this.#view(stored ?? this.#entryOrBlank(device), metric)
       : this.view(device, metric, stored ?? this.#ifSet(device));
