@@ -44,9 +44,9 @@ export async function liveAndTried(site: Site, rule: AlertPreviewRequest, given:
   const untilDueMs = (): number => {
     const { mirror } = site.service.engine;
     const pending = [...mirror.alertsOf(mirror.rules.get('rule')!).values()].filter(({ phase }) => phase === 'pending');
-    const waits = pending.map(({ sinceMs }) =>
-      Math.max(500, Math.ceil(sinceMs + (rule.forMs ?? 0) - site.clock.wallMs())),
-    );
+    const waits = pending
+      .map(({ sinceMs }) => Math.ceil(sinceMs + (rule.forMs ?? 0) - site.clock.wallMs()))
+      .flatMap((ms) => (ms > -2_000 ? Math.max(500, ms) : []));
     return Math.min(mirror.queue.size > 0 ? 3_000 : Infinity, ...waits);
   };
   for (const [at, { device, values }] of readings.entries()) {
