@@ -287,7 +287,7 @@ export class Deployments {
 }
 
 function missingRelease(one: Deployment | ProfileProgram): Finding {
-  const subject = 'id' in one ? { deployment: one.id } : { profile: one.profile };
+  const subject = 'id' in one ? { deployment: one.id } : { profile: one.profile.name };
   return findingOf('PROGRAM_MISSING', subject, { program: plainName(one.name) });
 }
 
