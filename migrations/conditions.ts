@@ -10,11 +10,20 @@ const THREE_WORDS = /^\s*("[^"]*"|'[^']*'|[^\s<>=!"']+)\s*([<>=!]=|[<>=])\s*("[^
 const LIMIT = /^(?:[-+−]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|@\p{L}[\p{L}\p{N}_]*)$/iu;
 const SIGNS = /^(?!["'])(?:-|.*[`()@+*^&|?])/;
 
+/** Whether today's grammar can read it, and finds a metric in it. */
+function isReadable(when: string): boolean {
+  try {
+    return parseExpression(when, 'condition').references.some(({ attribute }) => !attribute);
+  } catch {
+    return false;
+  }
+}
+
 function quoted(when: string): string {
   const [, name = '', operator = '', value = ''] = THREE_WORDS.exec(when) ?? [];
   const isEquality = /^[=!]/.test(operator);
   const isText = isEquality && !/^[-+−]?[\d.]/.test(value);
-  const isFormula = name.startsWith('(') && value.endsWith(')');
+  const isFormula = name.startsWith('(') && value.endsWith(')') && isReadable(when);
   if (isFormula || !(isText || LIMIT.test(value))) return when;
   const [left, right] = [name, value].map((word, at) =>
     SIGNS.test(word) && (at === 0 || isText) ? `"${word}"` : word,
@@ -33,10 +42,6 @@ export function editConditions(rule: Stored): void {
 export function editConditionCopies(record: Stored): void {
   for (const key of ['when', 'until']) {
     const text = record[key] && quoted(record[key]);
-    try {
-      if (text !== record[key]) parseExpression(record[key], 'condition');
-    } catch {
-      record[key] = text;
-    }
+    if (text !== record[key] && !isReadable(record[key])) record[key] = text;
   }
 }

@@ -27,6 +27,10 @@ it.each([
   ['user != a@b.org', 'user', 'a@b.org'],
   ['mode == @eco', 'mode', '@eco'],
   ['probe-1 > 5', 'probe-1', 5],
+  ['t\u00a0>\u00a05', 't', 5],
+  ['not > 5', 'not', 5],
+  ['−x > 1', '−x', 1],
+  ['(a:b == open)', '(a:b', 'open)'],
   ['"air temp" > 30', 'air temp', 30],
 ])('keeps the meaning that 0.7.0 gave %s', (old, metric, limit) => {
   for (const { when, until } of migrated({ when: old, until: old })) {
@@ -47,6 +51,15 @@ it.each([
   'silent',
 ])('leaves %s as it is', (when) => {
   expect(migrated({ when })).toMatchObject([{ when }, { when }]);
+});
+
+it.each([
+  ['disk > "80%"', { kind: 'disk', limit: 80 }],
+  ['anomaly"air temp"', { kind: 'anomaly', metric: 'air temp' }],
+  ['a-b > - 5', { inputs: [{ metric: 'a' }, { metric: 'b' }] }],
+  ['error != -', { checks: [{ limit: '-' }] }],
+])('reads %s without a migration', (when, condition) => {
+  expect(parseCondition(when)).toMatchObject(condition);
 });
 
 it("leaves today's rules alone", () => {

@@ -40,7 +40,7 @@ const WORD = /"[^"]*"|'[^']*'|[^\s<>=!"'`()@+*^&|?]+/y;
 const TEXT = `(?![-+−]?[\\d.])(?:${WORD.source})`;
 /** One comparison with a constant. Its words need no backquotes, as in `probe-1 > 5`, `"air temp" > 5` or `mode == eco-2`. */
 const LONE = new RegExp(
-  `^\\s*(?!-)(?:${WORD.source})\\s*(?:[=!]?=\\s*(?<text>${TEXT})|(?:[<>=!]=|[<>=])\\s*(?:[-+−]?\\s*${NUMBER.source}(?:${UNIT.source})?|${ATTRIBUTE.source}))\\s*$`,
+  `^\\s*(?!-)(?:${WORD.source})\\s*(?:[=!]?=\\s*(?<text>${TEXT})|(?:[<>=!]=|[<>=])\\s*(?:[-+−]?${NUMBER.source}(?:${UNIT.source})?|${ATTRIBUTE.source}))\\s*$`,
   'diu',
 );
 const PRECEDENCE = ['or || OR', 'and && AND', 'not ! NOT', `${COMPARISONS.join(' ')} =`, '+ - −', '* / %'].map(
@@ -77,7 +77,9 @@ export function parseExpression(text: string, dialect: Dialect = 'formula'): Exp
   const lone = dialect === 'formula' ? null : LONE.exec(text);
   const words = lone ? [text.search(/\S/), lone.indices?.groups?.['text']?.[0]] : [];
   state = { dialect, words, references: [], numbers: [], metrics: [], devices: [], depth: 0 };
-  const scope = new (jsep as unknown as { Jsep: new (text: string) => Scope }).Jsep(text);
+  // jsep knows only ASCII's spaces, and pasted text often has a no-break space.
+  const spaced = text.replace(/("[^"]*"|'[^']*'|`[^`]*`)|[^\S ]/g, (_, inQuotes?: string) => inQuotes ?? ' ');
+  const scope = new (jsep as unknown as { Jsep: new (text: string) => Scope }).Jsep(spaced);
   try {
     const root = expression(scope);
     if (scope.index < text.length) unexpected(scope, 'an operator');
@@ -131,7 +133,8 @@ function configure(): void {
   jsep.hooks.add('gobble-token', function (env) {
     const from = this.index;
     // jsep's unary operators bind tightest, so `not` is a binary operator after an empty operand: `not a > 5` is `not (a > 5)`.
-    const node = take({ expr: this.expr, index: from }, NOT) ? undefined : operand(this);
+    const isNot = !state.words.includes(from) && take({ expr: this.expr, index: from }, NOT);
+    const node = isNot ? undefined : operand(this);
     env.node = { type: 'Operand', node, from };
   });
 }
@@ -164,7 +167,7 @@ function operand(scope: Scope): ExpressionNode {
   if (++state.depth > DEPTH_MAX) scope.throwError(`The expression has more than ${DEPTH_MAX} levels`);
   scope.gobbleSpaces();
   const from = scope.index;
-  const sign = take(scope, /[-+−]/y);
+  const sign = state.words.includes(from) ? undefined : take(scope, /[-+−]/y);
   let node = sign === undefined ? primary(scope) : operand(scope);
   if (sign !== undefined) {
     const last = state.numbers.at(-1);

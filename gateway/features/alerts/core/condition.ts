@@ -22,8 +22,8 @@ const PHRASES = [
   'site alert',
 ] as const;
 const DISK_PERCENT = 90;
-const DISK = /^disk ?([<>=!]+) ?([\d.]+)%$/;
-const ANOMALY = /^\s*anomaly(?:\s+(?:(["'`])(.+)\1|([^\s<>=!"'`]+)))?\s*$/i;
+const DISK = /^disk ?([<>=!]+) ?["']?([\d.+e]+)%["']?$/;
+const ANOMALY = /^\s*anomaly(?:\s*(["'`])(.*)\1|\s+([^\s<>=!"'`]+))?\s*$/i;
 
 /** Reads a rule's condition, which is one of a few phrases, or else an expression. Throws ALERT_RULE_INVALID. */
 export function parseCondition(given: string): Condition {
