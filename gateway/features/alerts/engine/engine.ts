@@ -77,7 +77,9 @@ export class Engine {
       attributes: labels.attributesOf(device) ?? labels.attributesOf(labelledName(device, options)),
     });
     const mirror = new Mirror({ ...options, group: agreement.coordinator, factsOf });
-    const directory = { entryOf, bridgeOf: options.bridgeOf, labelOf: labels.labelOf, locationOf, factsOf };
+    const windowOf: Directory['windowOf'] = (device, field, input) =>
+      options.latest.windows?.read(device, field, { ...input, device });
+    const directory = { entryOf, bridgeOf: options.bridgeOf, labelOf: labels.labelOf, locationOf, factsOf, windowOf };
     const base = { ...options, settleMs: () => options.seenLagMs, mirror, directory, loops, stall, reports };
     const fallback = new Fallback({
       ...base,

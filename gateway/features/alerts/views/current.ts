@@ -34,7 +34,9 @@ export function currentOf(rule: Rule, key: string, mirror: AlertState, names: Na
     when,
     hysteresisOf(rule),
     (input) =>
-      doubtedSamplesIn(entryOf(input.device), input).filter((sample) => sample.metric === (metric ?? sample.metric)),
+      doubtedSamplesIn(entryOf(input.device), input, (field) =>
+        names.windowOf?.(input.device ?? device, field, input),
+      ).filter((sample) => sample.metric === (metric ?? sample.metric)),
     'clear',
   );
   const sample = causes[0]?.samples[0];

@@ -14,7 +14,7 @@ import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { amount, type Notification, own, sentenceOf, unitOf, type Value, type Words } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 
-export type Naming = Pick<Directory, 'labelOf' | 'entryOf'> & Partial<Pick<Directory, 'factsOf'>>;
+export type Naming = Pick<Directory, 'labelOf' | 'entryOf'> & Partial<Pick<Directory, 'factsOf' | 'windowOf'>>;
 
 export function deviceLabel(device: string, { labelOf, entryOf }: Naming): string {
   return oneLine(labelOf(device)?.label || entryOf(device)?.meta?.name || device, 100);
