@@ -7,6 +7,7 @@ import type { DeviceEntry } from '../devices/registry/index.ts';
 import { isEvent, own, quantityOf, sendsOnChange } from '../devices/registry/quantity.ts';
 import { factsOf, openSource } from '../history/index.ts';
 import type { WindowsOptions } from '../metrics/index.ts';
+import type { Volatility } from '../outputs/index.ts';
 
 /* Connects the windows to what a site knows of its metrics, and to its store. */
 
@@ -36,14 +37,19 @@ interface Pipeline {
 export function storedHistory(
   access: Parameters<typeof openSource>[0] & { clock: Clock },
   { buffer, replicator }: Pipeline,
+  volatility?: Pick<Volatility, 'current'>,
 ): WindowsOptions['history'] & { close(): void } {
   let opened: ReturnType<typeof openSource> | undefined;
+  const closed = new AbortController();
   return {
     async settled() {
       await buffer.sync();
       // Readings that the disk refuses exist only in the running windows, so a refill would lose them.
       if (buffer.fault ?? buffer.refusal) throw buffer.fault ?? buffer.refusal;
-      for (let [{ end }, polls] = [buffer, 0]; replicator.position < end; polls++) {
+      const { end } = buffer;
+      // VictoriaMetrics confirms a write only after its flush, and queries miss the newest ones, also those of a shard's former owner.
+      if (volatility) await delay(access.clock, (await volatility.current(closed.signal)).flushMs, closed.signal);
+      for (let polls = 0; replicator.position < end; polls++) {
         if (polls === SETTLE.polls || !replicator.isStoreUp)
           throw new LatticeError('STORE_UNREACHABLE', 'The store is behind.');
         await delay(access.clock, SETTLE.pollMs);
@@ -54,6 +60,7 @@ export function storedHistory(
       return opened.source.rows({ device, fields: [field, `${field}_text`], fromMs, toMs });
     },
     close() {
+      closed.abort();
       for (const reader of opened?.readers ?? []) reader.close();
     },
   };

@@ -13,6 +13,8 @@ export interface FormulaState {
   samples: Samples;
   /** Without them, every window is unknown. */
   windows?: Windows | undefined;
+  /** See `FormulaTasks.ready`. */
+  ready?: () => Promise<void> | undefined;
 }
 
 /** A metric of the current reading: one that it came with, or a result. */
@@ -61,6 +63,10 @@ export class FormulaStage implements Stage {
 
   constructor(state: () => FormulaState | undefined, isFork = false) {
     [this.#state, this.#isFork] = [state, isFork];
+  }
+
+  ready(): Promise<void> | undefined {
+    return this.#state()?.ready?.();
   }
 
   fork(): Stage {

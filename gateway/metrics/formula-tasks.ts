@@ -1,11 +1,11 @@
 import { type Clock, OnDemandTimer } from '../../core/base/time/index.ts';
-import { meshTopic, shardOf } from '../../core/protocol/index.ts';
+import { meshTopic, SHARD_COUNT, shardOf } from '../../core/protocol/index.ts';
 import type { FormulaState } from './formula-stage.ts';
 import { type Formula, resultOf, windowOf } from './formulas.ts';
 
 const INTERVAL_MS = 1_000;
-/** The devices are searched for profiles' windows once a change applies, and then well before an unread window is dropped. */
-const SWEEP_RUNS = { first: 2, next: 120 };
+/** How often the formulas' windows are read, so that they stay, and the longest that readings wait for them to be filled. */
+const WINDOWS = { keepMs: 60_000, waitMs: 3_000 };
 
 export interface FormulaTasksOptions {
   site: string;
@@ -30,13 +30,17 @@ export class FormulaTasks {
   readonly #timer: OnDemandTimer;
   /** For each virtual device, what its last published reading was computed from. */
   #published = new Map<string, string>();
-  #runsUntilSweep = SWEEP_RUNS.first;
+  /** The monotonic time at which the windows are next read. It is infinite if no formula has one. */
+  #keepAtMs = -Infinity;
+  /** For each shard, whether this gateway owned it at the last batch of readings. */
+  readonly #owned: boolean[] = [];
+  #filling: Promise<void> | undefined;
 
   constructor(options: FormulaTasksOptions) {
     this.#options = options;
     this.#timer = new OnDemandTimer(options.clock, INTERVAL_MS, () => this.#run());
-    options.state.settings.onChange((key) => {
-      if (key === options.state.settings.everyKey) this.#runsUntilSweep = SWEEP_RUNS.first;
+    options.state.settings.onChange(() => {
+      this.#keepAtMs = -Infinity;
       this.#timer.arm();
     });
     this.#timer.arm();
@@ -44,6 +48,28 @@ export class FormulaTasks {
 
   stop(): void {
     this.#timer.cancel();
+  }
+
+  /** After a start or the gain of a shard, resolves once the formulas' windows are filled, so that the first readings get results too. */
+  ready(): Promise<void> | undefined {
+    const { state, clock, owns } = this.#options;
+    if (this.#keepAtMs === Infinity) return undefined;
+    let hasGained = false;
+    for (let shard = 0; shard < SHARD_COUNT; shard++) {
+      const isOwned = owns(shard);
+      hasGained ||= isOwned && !this.#owned[shard];
+      this.#owned[shard] = isOwned;
+    }
+    if (hasGained && this.#keepWindows()) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const timer = clock.setTimer(WINDOWS.waitMs, resolve);
+      void Promise.resolve(state.windows?.idle()).then(resolve, () => resolve());
+      this.#filling = promise.finally(() => {
+        timer.cancel();
+        this.#filling = undefined;
+      });
+    }
+    return this.#filling;
   }
 
   /** Deletes a removed formula's latest value, unless that is the device's own. */
@@ -57,9 +83,9 @@ export class FormulaTasks {
     const { site, state, clock, owns } = this.#options;
     const before = this.#published;
     this.#published = new Map();
-    if (state.formulas.ofProfiles.some(({ hasWindows }) => hasWindows)) this.#keepWindowsOfProfiles();
+    if (clock.monotonicMs() >= this.#keepAtMs) this.#keepWindows();
+    if (this.#keepAtMs < Infinity) this.#timer.arm();
     for (const [key, formulas] of state.formulas.latest) {
-      this.#keepWindows(key, formulas.values());
       const virtual = [...formulas.values()].filter(
         (each) => each.setting.virtual && !state.samples.find(each.collision),
       );
@@ -80,28 +106,22 @@ export class FormulaTasks {
     }
   }
 
-  /** Reads the formulas' windows, so that they are filled before a reading needs them, and stay while a slow sensor is quiet. */
-  #keepWindows(key: string, formulas: Iterable<Formula>): void {
-    const { site, state } = this.#options;
-    for (const formula of formulas) {
-      if (!formula.hasWindows || !key.startsWith(`${site}/`)) continue;
-      this.#timer.arm();
-      if (!state.windows?.isLocal(key.slice(site.length + 1))) continue;
-      for (const [at, { window }] of formula.expression.references.entries())
-        if (window) windowOf(formula, at, state.windows);
+  /** Reads the formulas' windows, so that they are filled before a reading needs them, and stay while a slow sensor is quiet. False without any. */
+  #keepWindows(): boolean {
+    const { site, state, clock, devices } = this.#options;
+    const { settings, formulas, windows } = state;
+    const isShared = formulas.ofProfiles.some((formula) => formula.hasWindows);
+    const hasWindows = isShared || formulas.all().some((formula) => formula.hasWindows);
+    this.#keepAtMs = hasWindows ? clock.monotonicMs() + WINDOWS.keepMs : Infinity;
+    if (!hasWindows) return false;
+    const shared = isShared ? Array.from(devices(), (name) => `${site}/${name}`) : [];
+    for (const key of [...formulas.latest.keys(), ...shared]) {
+      if (!key.startsWith(`${site}/`) || !windows?.isLocal(key.slice(site.length + 1))) continue;
+      for (const formula of formulas.of(key, settings.latest(key)).values())
+        for (const [at, { window }] of formula.expression.references.entries())
+          if (window) windowOf(formula, at, windows);
     }
-  }
-
-  #keepWindowsOfProfiles(): void {
-    const { site, devices, state, clock } = this.#options;
-    this.#timer.arm();
-    if (--this.#runsUntilSweep > 0) return;
-    this.#runsUntilSweep = SWEEP_RUNS.next;
-    for (const device of devices()) {
-      const key = `${site}/${device}`;
-      if (state.windows?.isLocal(device))
-        this.#keepWindows(key, state.formulas.of(key, state.settings.at(key, clock.wallMs())).values());
-    }
+    return true;
   }
 
   /** Publishes when an input of a result has reported, and once when a result is lost. */

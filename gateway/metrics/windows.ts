@@ -293,7 +293,9 @@ export class Windows {
         for (const [timeMs, value, text] of page)
           if ((value ?? text ?? null) !== null) buckets.add(timeMs, (value ?? text) as MetricValue);
       }
-      if (backMs >= lookBackMs || buckets.reachesBefore(startMs)) break;
+      // A formula also computes a backlog, whose first window ends at the last stored reading.
+      const neededMs = tracked.isStaged ? Math.min(startMs, buckets.startOf(Math.max(0, buckets.lastMs))) : startMs;
+      if (backMs >= lookBackMs || buckets.reachesBefore(neededMs)) break;
       buckets = this.#emptyFor(tracked);
     }
     const storedMs = buckets.lastMs;

@@ -11,6 +11,8 @@ export interface Stage {
   apply(batch: ReadingBatch, index: number, atMs: number, formerKey?: string): void;
   /** Whether the stage itself checks error values, such as -127 °C, in this metric of the device `key`. If so, decoding must keep them. */
   keepsMarker?(key: string, metric: string, atMs: number): boolean;
+  /** Returns a promise if the next batch of the feed must wait for the stage. */
+  ready?(): Promise<void> | undefined;
   /** For a stage that remembers readings: a copy with a separate memory. */
   fork?(): Stage;
 }

@@ -160,7 +160,7 @@ export async function assemble(options: AssemblyOptions): Promise<Assembly> {
   noteMarkedSince(known);
   fleet.followClockSteps();
   const isTaken = (name: string, sinceMs: number): boolean => names.moveOnto(name, sinceMs) !== undefined;
-  const history = storedHistory({ ...config, clock }, readings);
+  const history = storedHistory({ ...config, clock }, readings, store.volatility);
   const windows = new Windows({
     clock,
     history,

@@ -92,7 +92,8 @@ function start(parts: Given): Running {
     entryOf: devices.entryIn,
     lastValue: (ofSite, device, metric) => registry.find(ofSite, device)?.lastValue(metric),
   });
-  readings.stages.push(new Calibration(() => settings), invalid, new FormulaStage(() => formulaState));
+  const staged = { ...formulaState, ready: () => tasks.ready() };
+  readings.stages.push(new Calibration(() => settings), invalid, new FormulaStage(() => staged));
   const confirmations = new Confirmations(parts);
   return {
     provides: { metrics },

@@ -89,6 +89,10 @@ export class Intake extends Appender {
   /** Ingests a feed batch and `extra` records. Retries until all are in the buffer; rejects if the signal aborts first. */
   async takeBatch(fetched: Fetched, signal: AbortSignal, extra: readonly Readable[] = []): Promise<void> {
     await this.#options.accountsReady?.(fetched.messages.accounts, signal);
+    for (const stage of this.#options.stages ?? []) {
+      const ready = stage.ready?.();
+      if (ready !== undefined) await ready;
+    }
     await this.#takeSlices(fetched, signal, extra).catch((error: unknown) => {
       if (!signal.aborted) this.#failed.add(fetched.origin);
       throw error;

@@ -4,6 +4,7 @@ import { DAY_MS, HOUR_MS, MINUTE_MS, VirtualClock } from '../../../core/base/tim
 import type { Traits } from '../../../core/history/index.ts';
 import { weightedMeans } from '../../../core/history/means/weighted.ts';
 import { parseExpression } from '../../../core/protocol/expression/index.ts';
+import { storedHistory } from '../../../gateway/latest/index.ts';
 import { Windows } from '../../../gateway/metrics/index.ts';
 import { FLAGS, ReadingBatch, SeriesTable } from '../../../gateway/series/index.ts';
 import { sweep } from '../../support/tier.ts';
@@ -246,4 +247,30 @@ it('forgets a window that nothing reads', async () => {
   await site.value('max(weight, 1h)');
   site.clock.advance(DAY_MS / 24);
   expect(site.windows.size).toBe(0);
+});
+
+it("fills a formula's window for a backlog", async () => {
+  const [site, input] = [new Site(), parseExpression('count(event, 1h)').references[1]];
+  for (let minute = 240; minute > 120; minute--) site.stored['event'].push([START_MS - minute * MINUTE_MS, 'lid']);
+  site.windows.read('hive', 'event', input, true);
+  await site.windows.idle();
+  const [batch, metrics, tsMs] = [new ReadingBatch(), { event: 'lid' }, START_MS - 2 * HOUR_MS];
+  const reading = { site: 's', device: 'hive', boot: undefined, seq: undefined, timeQuality: 'sync' as const };
+  batch.append(site.table.rowOf('s', 'hive').shapeOf(metrics), { ...reading, tsMs, metrics });
+  site.windows.stage('hive', input, batch, 0, 'lid');
+  expect(site.windows.read('hive', 'event', input, true)).toBe(60);
+});
+
+it('waits for a store that confirms writes only after its flush', async () => {
+  const [clock, replicator] = [new VirtualClock(START_MS), { position: 0, isStoreUp: true }];
+  const buffer = { end: 5, fault: undefined, refusal: undefined, sync: async () => {} };
+  const volatility = { current: async () => ({ generation: 0, flushMs: 15_000 }) };
+  const settled = storedHistory({ clock } as never, { buffer, replicator }, volatility).settled();
+  const result = settled.then(() => replicator.position, String);
+  clock.setTimer(16_000, () => Object.assign(replicator, { position: 5 }));
+  for (let step = 0; step < 170; step++) {
+    await new Promise(setImmediate);
+    clock.advance(100);
+  }
+  expect(await result).toBe(5);
 });

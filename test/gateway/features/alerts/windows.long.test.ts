@@ -57,15 +57,21 @@ it('evaluates windows in alerts, automations and formulas, from the store and ac
   const tried = await node.json('alert add trial --device hive --dry-run --when', 'change(weight, 1h) < -2');
   expect(JSON.stringify(tried)).toContain('"firings":1');
 
-  await node.cli('metric add hive loss --formula', 'change(weight, 1h)');
+  await node.cli('metric add hive* loss --formula', 'change(weight, 1h)');
   await eventually(async () => {
     await send('hive', { weight: 36.5, temp_f: 50, pump: false });
     expect(await computed('hive')).toBe(-3.5);
   });
 
+  // An open alert shows the window's present value.
+  await eventually(async () => expect(await texts()).toContainEqual(expect.stringContaining('in 1 h is -3.5 kg')));
+
   await node.interrupt();
   await node.up();
   client = await connect();
+  // A profile's formula gives a result for the first reading after a restart.
+  await send('hive', { weight: 36.25, temp_f: 50, pump: false });
+  await eventually(async () => expect(await computed('hive')).toBe(-3.75));
   await node.cli('device rename hive hive-7 --yes');
   await eventually(async () => {
     await send('hive', { weight: 36, temp_f: 50, pump: false });
