@@ -2,6 +2,7 @@ import type { z } from 'zod';
 import { codeOf } from '../../../core/base/errors/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { AUTOMATIONS_MAX } from '../../../core/protocol/automations/automations.ts';
+import { looksLikeSecret } from '../../../core/protocol/index.ts';
 import { type Plan, section } from '../../collections/index.ts';
 import { type Needs, TypedLimits } from '../../wiring/index.ts';
 import { selectedRefs } from '../alerts/core/index.ts';
@@ -14,6 +15,11 @@ import type { AutomationService } from './service.ts';
 
 const schema = AUTOMATIONS.add.body.omit({ replace: true, revision: true, requireSensors: true, storedUnits: true });
 type Declared = z.output<typeof schema>;
+
+/** A webhook, or a payload with a URL's login or with a field such as `"token":` or `key=`. */
+const hasSecret = (action: string): boolean =>
+  /^\s*webhook\s|:\/\/[^/\s]*@/.test(action) ||
+  action.matchAll(/(?<![\w-])([\w-]+)["']?\s*[:=]/g).some(([, name = '']) => looksLikeSecret(name));
 
 export function automationsSection(
   site: Needs<'devices' | 'settings'>,
@@ -69,6 +75,6 @@ export function automationsSection(
       if (known?.isPaused && !rule.isPaused) await call(AUTOMATIONS.resume, { params });
     },
     remove: ({ name }, call) => call(AUTOMATIONS.remove, { params: { name } }),
-    isSecret: (path, text) => /^on(Enter|Leave)\./.test(path) && /^\s*webhook\s/.test(text),
+    isSecret: (path, text) => /^on(Enter|Leave)\./.test(path) && hasSecret(text),
   });
 }

@@ -5,7 +5,7 @@ import { serial } from '../../../core/base/structures/serial.ts';
 import { MINUTE_MS, OnDemandTimer } from '../../../core/base/time/index.ts';
 import { PROFILES, typedProfileSchema } from '../../../core/operations/profiles.ts';
 import { programFileSchema } from '../../../core/operations/updates.ts';
-import { deviceKey } from '../../../core/protocol/index.ts';
+import { deviceKey, looksLikeSecret } from '../../../core/protocol/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
 import { Collection, section } from '../../collections/index.ts';
 import type { Move } from '../../edits/index.ts';
@@ -111,6 +111,7 @@ function start(site: Given): Running {
         check: async (profile, plan) => checkedProfile(site, profile, await records.get(profile.name), { plan }),
         write: (profile, call) => call(PROFILES.set, { body: { ...profile, storedUnits: true } }),
         remove: ({ name }, call) => call(PROFILES.remove, { params: { name } }),
+        isSecret: (path) => path.startsWith('shadow.') && path.split('.').some(looksLikeSecret),
       }),
     ],
     onEdit(event) {

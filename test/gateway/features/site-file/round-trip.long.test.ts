@@ -9,7 +9,9 @@ import { BOARDS } from '../../../../core/operations/boards.ts';
 import { INPUTS } from '../../../../core/operations/inputs.ts';
 import { PROFILES } from '../../../../core/operations/profiles.ts';
 import { REPORTS } from '../../../../core/operations/reports.ts';
+import { SECRETS as PROGRAM_SECRETS } from '../../../../core/operations/secrets.ts';
 import { SSO } from '../../../../core/operations/sso.ts';
+import { COLLECTIONS } from '../../../../gateway/features/collections.ts';
 import { startProvider } from '../../../dashboards/support/oidc-provider.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { TestNode } from '../../../support/in-process/index.ts';
@@ -27,6 +29,43 @@ const SECRETS = {
   SITE_HEARTBEAT_URL: `${HOOK}-beat`,
   SITE_SSO_CLIENTSECRET: 'quince-sso',
   SITE_AUTOMATIONS_FAN_ONENTER_0: `webhook ${HOOK}-fan`,
+  SITE_AUTOMATIONS_BELL_ONENTER_1: 'publish bell/open {"apiKey":"quince-bell"}',
+  SITE_PROFILES_HIVES_SHADOW_UPLOADTOKEN: 'quince-shadow',
+};
+/** The names of these variables have a digest. */
+const PROGRAMS = { HIVES_TOKEN: 'quince-hives', BED_PIN: 'quince-bed' };
+
+/** The section that holds each collection's records. */
+const SECTIONS = {
+  label: 'labels',
+  profile: 'profiles',
+  secret: 'secrets',
+  automation: 'automations',
+  'alert rule': 'rules',
+  contact: 'contacts',
+  'services for contacts': 'services',
+  heartbeat: 'heartbeat',
+  'site setting': 'settings',
+  board: 'boards',
+  price: 'prices',
+  'meter role': 'meters',
+  'confirmed unit': 'confirmedUnits',
+  'monthly e-mail': 'monthlyEmails',
+  'sign-on group': 'sso',
+};
+/** Why a collection has no section. */
+const NOT_DECLARED = {
+  'device that is put away': 'state, which ends when the device reports',
+  note: 'part of the history',
+  consumer: "a program's position in this site's readings",
+  session: 'a credential of this site',
+  invitation: 'a credential of this site',
+  'install token': 'a credential of this site',
+  'enrolment token': 'a credential of this site',
+  'recovery code': 'a credential of this site',
+  'connected site': "made by pairing, with the other site's keys",
+  'enrolment request': 'state, which a Pi creates',
+  deployment: 'made by `lattice deploy`; a file gives a program in a profile',
 };
 const CODEC = 'function decodeUplink({ bytes }) {\n  return { data: { level: bytes[0] } };\n}\n';
 
@@ -52,6 +91,7 @@ async function fill(node: TestNode, seed: number, issuer: string): Promise<void>
   await node.cli(
     `user add ada --role ${pick('staff', 'reader')} --location Tunnel${some('--device bed*', '--prefix orchard/')}`,
   );
+  await node.cli('user add backend --prefix orchard/');
   await node.cli(`user add bot${some('--role operator', '--publish bots/#')}`);
   const mail = { host: '127.0.0.1', port: 9, username: 'farm', password: SECRETS.SITE_SERVICES_MAIL_PASSWORD };
   await call(ALERTS.setServices, { mail, allowsStaff: pick(true, false) });
@@ -61,6 +101,7 @@ async function fill(node: TestNode, seed: number, issuer: string): Promise<void>
   await call(ALERTS.addContact, { name: 'adas', user: 'ada', address: phone });
   await call(ALERTS.setHeartbeat, { url: `${HOOK}-beat`, intervalMs: pick(undefined, 120_000) });
   await call(INPUTS.add, { rule: { topic: 'tank/{device}', format: 'codec', codec: CODEC }, exact: true });
+  await node.cli('input add shed/door --device door --format json');
   await node.cli(`input add shed/level --device shed --format value`);
   await node.cli(`metric set bed temperature --offset ${pick(-1.5, 2)}${some('--min -40', '--label Air')}`);
   await node.cli(`metric set bed depth --unit m --scale ${pick(0.01, 2)}`);
@@ -73,7 +114,12 @@ async function fill(node: TestNode, seed: number, issuer: string): Promise<void>
     name: 'hives',
     devices: ['hive-*'],
     metrics: { weight: { unit: 'kg', offset: pick(1, 2) } },
+    shadow: { mode: 'eco', uploadToken: SECRETS.SITE_PROFILES_HIVES_SHADOW_UPLOADTOKEN },
   });
+  await call(PROGRAM_SECRETS.set, { profile: 'hives', name: 'HIVES_TOKEN', value: PROGRAMS.HIVES_TOKEN });
+  await call(PROGRAM_SECRETS.set, { device: 'bed', name: 'BED_PIN', value: PROGRAMS.BED_PIN });
+  await node.cli('pub shed/door {"energy":500}');
+  await eventually(() => node.cli('metric set door energy --sent-in Wh --all'));
   await node.cli('alert add light --device hive-* --when', 'weight < 20 kg');
   await node.cli('meter set main:energy grid');
   await node.cli('meter set main:sub_energy consumer');
@@ -99,7 +145,12 @@ async function fill(node: TestNode, seed: number, issuer: string): Promise<void>
     '--on-enter',
     `webhook ${HOOK}-fan`,
   );
-  await node.cli('automation add bell --at 06:00 --on-enter', 'publish bell/ring 1');
+  await node.cli(
+    'automation add bell --at 06:00 --on-enter',
+    'publish bell/ring 1',
+    '--on-enter',
+    SECRETS.SITE_AUTOMATIONS_BELL_ONENTER_1,
+  );
   if (pick(true, false)) await node.cli('automation pause bell');
   const pins = [
     { kind: 'chart', device: 'bed', metric: 'temperature' },
@@ -121,6 +172,12 @@ async function fill(node: TestNode, seed: number, issuer: string): Promise<void>
   });
 }
 
+it('has a section for every collection, or a reason why not', () => {
+  expect([...Object.keys(SECTIONS), ...Object.keys(NOT_DECLARED)].sort()).toEqual(
+    COLLECTIONS.map(({ name }) => name).sort(),
+  );
+});
+
 it.each(sweep([SEED], [SEED, SEED + 1, SEED + 2, SEED + 3]))(
   'gives an empty site the same export, and changes nothing the second time (seed %i)',
   async (seed) => {
@@ -130,20 +187,23 @@ it.each(sweep([SEED], [SEED, SEED + 1, SEED + 2, SEED + 3]))(
     await fill(staging, seed, provider.issuer);
     const { folder, files, variables } = await exportOf(staging);
     const site = parse(files['site.yaml']!);
-    for (const key of 'settings inputs labels profiles metrics users services contacts rules heartbeat automations boards prices meters sso monthlyEmails'.split(
-      ' ',
-    ))
-      expect([site[key] ?? []].flat(), key).not.toEqual([]);
+    expect(Object.keys(site)).toEqual(expect.arrayContaining(Object.values(SECTIONS)));
+    for (const key of Object.keys(site)) expect([site[key] ?? []].flat(), key).not.toEqual([]);
+    expect(site.users).toContainEqual({ username: 'backend', acl: { prefixes: ['orchard/'] } });
+    expect(files['site.yaml']).toMatch(/mode: eco/);
+    expect(files['site.yaml']).toMatch(/publish bell.ring 1/);
+    const secrets = { ...SECRETS };
+    for (const { name, value } of site.secrets) secrets[value.fromEnv] = PROGRAMS[name];
     expect(Object.values(files).join()).not.toContain('quince');
     expect(files['site.yaml']).not.toMatch(/revision|createdBy|AtMs|sinceMs|\bid:|\bsilences/);
     expect(files[site.inputs.find(({ codec }) => codec).codec.fromFile]).toBe(CODEC);
-    expect(variables.toSorted()).toEqual(Object.keys(SECRETS).sort());
+    expect(variables.toSorted()).toEqual(Object.keys(secrets).sort());
     expect(await staging.json('apply --prune --dry-run', folder)).toMatchObject({ changes: [] });
 
     const live = await startNode();
     const refused = await lattice('apply', folder, '--data', live.dataDir);
     expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining('SITE_HEARTBEAT_URL is not set') });
-    for (const [name, value] of Object.entries(SECRETS)) vi.stubEnv(name, value);
+    for (const [name, value] of Object.entries(secrets)) vi.stubEnv(name, value);
     const printed = await live.cli('apply', folder);
     expect(printed).toMatch(/automations fan +bed, plug/);
     expect((await exportOf(live)).files).toEqual(files);
