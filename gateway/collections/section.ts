@@ -46,6 +46,8 @@ export interface Section<T = unknown> {
    * no difference. It is not called for a record that equals the stored one, `known`.
    */
   check?(record: T, plan: Plan, known: T | undefined): Promise<T> | T;
+  /** Throws if the records, each of them valid, would be refused together. It is called whenever any section changes. */
+  checkAll?(records: T[], plan: Plan): Promise<void> | void;
   /** The devices, metrics and contacts that a record names. A contact must exist afterwards; a record waits for the others. */
   refs?(record: T): Ref[];
   /** The most records that a site can have. */

@@ -4,7 +4,7 @@ import type { Profile } from '../../core/operations/profiles.ts';
 import { type Amount, amountOf } from '../../core/protocol/amounts.ts';
 import { type Selector, selects } from '../../core/protocol/devices/selector.ts';
 import type { Reference } from '../../core/protocol/expression/index.ts';
-import type { MetricSetting } from '../../core/protocol/index.ts';
+import type { DeviceFacts, MetricSetting } from '../../core/protocol/index.ts';
 import { locationKey } from '../../core/protocol/locations.ts';
 import { metricOf } from '../../core/protocol/metrics.ts';
 import { amountIn, displayUnit } from '../../core/protocol/units/index.ts';
@@ -147,17 +147,18 @@ export class TypedLimits {
   checkRule({ when, until }: Rule<Typed>, known?: Rule & { selector: Selector }): void {
     const { labels, factsOf } = this.#site.devices;
     const kept = [known?.when, known?.until].flatMap(limitsIn);
-    const selector = this.#selector();
+    const [selector, planned] = [this.#selector(), this.#options.plan?.after<DeviceFacts>('labels')];
     for (const limit of [when ?? known?.when, until === undefined ? known?.until : until].flatMap(limitsIn)) {
       if (limit.attribute === undefined) continue;
       const wasRead = kept.some((each) => each.attribute === limit.attribute && isAlike(each, limit));
       // A fleet has few different limits, and looking up a device's units is slow.
       const checked = new Set<string | undefined>([undefined]);
-      for (const device of labels.devices()) {
-        const [facts, key] = [factsOf(device), locationKey(limit.attribute)];
+      for (const device of planned?.keys() ?? labels.devices()) {
+        const [present, label, key] = [factsOf(device), planned?.get(device), locationKey(limit.attribute)];
+        const facts = label ? { ...present, location: label.location, attributes: label.attributes } : present;
         const text = own(facts.attributes, key);
         if (checked.has(text) || !selects(selector, device, facts)) continue;
-        if (wasRead && selects(known!.selector, device, facts)) continue;
+        if (wasRead && text === own(present.attributes, key) && selects(known!.selector, device, present)) continue;
         checked.add(text);
         this.checkAttribute(limit, device, text);
       }
@@ -167,9 +168,11 @@ export class TypedLimits {
   /** Checks a device's value for an attribute that a condition reads. Text that is no amount is left to the rule's warnings. */
   checkAttribute({ attribute, role }: Limit, device: string, text = ''): void {
     const amount = amountOf(text);
+    // An attribute is stored as it was typed, so a site file's `storedUnits` does not cover it.
+    const plan = this.#options.plan && { ...this.#options.plan, storedUnits: false };
     try {
       if (amount)
-        new TypedLimits(this.#site, { user: this.#options.user, devices: [device] }).#stored(
+        new TypedLimits(this.#site, { user: this.#options.user, devices: [device], plan }).#stored(
           { ...hourly(amount, role), role },
           [],
         );

@@ -1,5 +1,6 @@
-import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join, relative, resolve } from 'node:path';
+import { lstatSync, mkdirSync, readFileSync, realpathSync, statSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, relative, resolve, sep } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
 import { decodeText, withoutFinalBlankLines } from '../../../core/base/bytes/index.ts';
 import { io } from '../../../core/base/command/io.ts';
@@ -33,11 +34,25 @@ const REFERENCES: Record<string, (argument: string, origin: Origin) => unknown> 
   // CI systems give a secret that is missing as an empty variable.
   fromEnv: (name) => process.env[name] || undefined,
   fromFile(name, { folder, path }) {
-    const text = readText(resolve(folder, name));
+    const file = resolve(folder, name);
+    // A reviewer of the site file sees `../` or an absolute path, but not where a link leads.
+    if (isIn(folder, file) && !staysIn(folder, file))
+      throw new Error(`${name} is a link that leaves the folder. Write the path of its target instead.`);
+    const text = readText(file);
     // An editor ends a password's file with a line break, while a program's text must stay as it is.
     return /^(codec|proto|ca)$/.test(String(path.at(-1))) ? text : withoutFinalBlankLines(text);
   },
 };
+
+const isIn = (folder: string, path: string): boolean => relative(folder, path).split(sep)[0] !== '..';
+
+/** Whether a path, which need not exist yet, is in the folder once links are followed. */
+function staysIn(folder: string, path: string): boolean {
+  if (!isIn(folder, path)) return false;
+  if (relative(folder, path) === '') return true;
+  if (!lstatSync(path, { throwIfNoEntry: false })) return staysIn(folder, dirname(path));
+  return statSync(path, { throwIfNoEntry: false }) !== undefined && isIn(realpathSync(folder), realpathSync(path));
+}
 
 function readText(file: string): string {
   const stats = statSync(file);
@@ -72,7 +87,8 @@ export async function loadSiteFile(given: string, options: ApplyOptions) {
       return declared?.program;
     }
     if (typeof part !== 'object' || part === null) return part;
-    const entries = Object.entries(part);
+    // As in a Compose file, a top-level `x-` key only holds anchors.
+    const entries = Object.entries(part).filter(([key]) => path.length > 0 || !key.startsWith('x-'));
     const [key = '', argument] = entries.length === 1 ? entries[0]! : [];
     try {
       const origin = { folder: dirname(file), path };
@@ -102,12 +118,19 @@ export async function apply(options: ApplyOptions, given: string, show = printTe
     callSite(options, SITE_FILE.apply, { body: { site, dryRun, prune: options.prune, confirm: options.yes } });
   const planned = await request(true);
   refuse(planned.errors);
-  for (const warning of planned.warnings) io().stderr.write(`Warning: ${placed(warning)}\n`);
+  const warn = (all: Remark[]): void => {
+    for (const [first, ...same] of Map.groupBy(all, ({ message }) => message).values())
+      io().stderr.write(`Warning: ${placed(first!)}${same[0] ? ` (Also for ${count(same.length)} more.)` : ''}\n`);
+  };
+  warn(planned.warnings);
   if (planned.changes[0]) show(`${planned.changes.map(changeText).join('\n')}\n`);
   for (const upload of options.dryRun ? [] : uploads) await upload();
   const total = planned.changes.length;
   for (let left = options.dryRun ? 0 : total; left > 0;) {
-    const { errors, changes, written } = await request(false);
+    const { errors, warnings, changes, written } = await request(false);
+    const added = warnings.filter((one) => !planned.warnings.some((other) => isDeepStrictEqual(one, other)));
+    warn(added);
+    planned.warnings.push(...added);
     planned.written += written;
     refuse(errors, planned.written > 0 ? `${planned.written} of ${total} changes were written.` : undefined);
     if (changes.length - written >= left) refuse([{ path: [], message: 'Someone else keeps changing the site.' }], '');
@@ -171,8 +194,8 @@ export async function exportSite(options: Options, target?: string): Promise<num
     [file]: `# yaml-language-server: $schema=${SCHEMA_FILE}\n${stringify(site, style)}`,
   };
   const paths = Object.keys(all).map((name) => join(folder, name));
-  if (paths.some((path) => relative(folder, path).startsWith('..')))
-    throw new LatticeError('REFUSED_FOR_SAFETY', `The export names a file outside ${folder}.`);
+  const outside = paths.find((path) => !staysIn(folder, path));
+  if (outside) throw new LatticeError('REFUSED_FOR_SAFETY', `${outside} leads out of ${folder}. Nothing was written.`);
   for (const [at, text] of Object.values(all).entries()) {
     mkdirSync(dirname(paths[at]!), { recursive: true });
     writeFileSync(paths[at]!, text);

@@ -30,7 +30,7 @@ export function loadConfig<Schema extends z.ZodType>(
 /** Parses YAML. `lineOf` finds the line of a value, or else of the nearest one that holds it. Throws `code`. */
 export function parseYaml(text: string, source: string, code: ErrorCode = 'CONFIG_INVALID') {
   const lineCounter = new LineCounter();
-  const document = parseDocument(text, { prettyErrors: true, lineCounter });
+  const document = parseDocument(text, { prettyErrors: true, merge: true, lineCounter });
   const invalid = (faults: string[]): LatticeError =>
     new LatticeError(code, faultText(source, faults) + spaceHint(text));
   if (document.errors.some((error) => error.code === 'RESOURCE_EXHAUSTION')) throw invalid([TOO_DEEP]);

@@ -65,8 +65,14 @@ export const alertSections = (alerts: AlertService, site: Needs<'devices' | 'set
       const devices = [typed.device ?? [], typed.devices ?? []].flat();
       const limits = await TypedLimits.of(site, { ...typed, devices, plan });
       const rule = alerts.completed({ ...limits.rule(typed, known as Settings | undefined), replace: true });
-      if (!known) limits.checkRule(rule);
       return declaredOf({ ...typed, ...settingsOf(rule) });
+    },
+    // Either the rule or a device's label may have changed.
+    async checkAll(all, plan) {
+      for (const rule of all.filter(({ when, until }) => `${when}${until}`.includes('@'))) {
+        const limits = await TypedLimits.of(site, { ...selectorOf(rule), plan });
+        limits.checkRule({ until: null, ...rule }, alerts.engine.mirror.rules.get(rule.name));
+      }
     },
     refs(rule) {
       const [condition, selector] = [conditionOf(rule), selectorOf(rule)];

@@ -4,6 +4,7 @@ import { ADDED_RULES_MAX, filterOf, type InputRule, ruleSchema } from '../../../
 import { INPUTS } from '../../../core/operations/inputs.ts';
 import { section } from '../../collections/index.ts';
 import type { Needs } from '../../wiring/index.ts';
+import { checkCodecsFit } from './site-inputs.ts';
 
 /** A source as it is read from a file, so that line endings make no difference. */
 const asRead = (source?: string): string | undefined => source?.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n');
@@ -34,6 +35,7 @@ export const inputsSection = ({ devices }: Needs<'devices'>) =>
         throw new LatticeError('USAGE', `This rule would reject the latest message on ${previews[0]?.topic}.`);
       return declaredOf(devices, { ...rule, codec: given.codec, proto: given.proto });
     },
+    checkAll: checkCodecsFit,
     write: (rule, call) => call(INPUTS.add, { body: { rule, exact: true } }),
     remove: ({ topic }, call) => call(INPUTS.remove, { body: { topic } }),
     fileOf(path, { topic }) {

@@ -105,8 +105,7 @@ export class SiteInputs {
     if (others.length >= ADDED_RULES_MAX)
       throw new LatticeError('USAGE', `There are ${ADDED_RULES_MAX} rules. One with {device} can replace several.`);
     const added = [...others, rule].sort(bySpecificity);
-    if (sourceOf(rule) && jsonBytes(added) > RULES_BYTES_MAX)
-      throw new LatticeError('USAGE', "A site's codecs may have 2 MiB in total. A rule with + can replace several.");
+    if (sourceOf(rule)) checkCodecsFit(added);
     const previews = (rule.format === 'ignore' ? [] : previewed(messages)).map((each) => {
       const { topic, account, lastMs: receivedMs } = each;
       const rules = added.map((one) => (isFrame && one === rule ? { ...rule, encoding: 'raw' as const } : one));
@@ -193,4 +192,9 @@ function previewed(all: UnreadTopic[]): UnreadTopic[] {
   const firstBy = (keyOf: (each: UnreadTopic) => string) => [...Map.groupBy(all, keyOf).values()].map(([one]) => one!);
   const distinct = firstBy((each) => `${each.account}\0${each.topic}\0${each.sampleBase64 ?? each.sample}`);
   return [...new Set([...firstBy(({ topic }) => topic), ...distinct])].slice(0, PREVIEWS_MAX);
+}
+
+export function checkCodecsFit(rules: InputRule[]): void {
+  if (jsonBytes(rules) > RULES_BYTES_MAX)
+    throw new LatticeError('USAGE', "A site's codecs may have 2 MiB in total. A rule with + can replace several.");
 }

@@ -7,7 +7,7 @@ import { sentIn } from '../../../core/protocol/units/assumed.ts';
 import { type Call, type Plan, type Section, section } from '../../collections/index.ts';
 import { type Needs, TypedLimits } from '../../wiring/index.ts';
 import { CONFIRMED_UNITS, type Confirmations, confirmationSchema } from './confirmations.ts';
-import type { SiteFormulas } from './site-formulas.ts';
+import { checkFormulaCount, type SiteFormulas } from './site-formulas.ts';
 import { refuse, type SiteMetrics } from './site-metrics.ts';
 
 const { metric, offset, min, max } = METRIC_SETTINGS.set.body.shape;
@@ -99,6 +99,17 @@ export function metricSections(
         if (cycle) refuse(`The formula would depend on its own result: it reads ${cycle}.`);
       }
       return declaredOf(device, metric, metrics.planned(device, metric, given));
+    },
+    checkAll(all) {
+      const byDevice = Map.groupBy(
+        all.filter(({ formula }) => formula),
+        ({ device }) => device,
+      );
+      const counts = Array.from(byDevice.values(), ({ length }) => length);
+      checkFormulaCount(
+        Math.max(0, ...counts),
+        counts.reduce((sum, count) => sum + count, 0),
+      );
     },
     refs: (record) => (record.formula ? inputsOf(record) : [record]),
     write,

@@ -171,11 +171,8 @@ export class SiteFormulas {
         throw new LatticeError(cause.code, `${cause.message} ${MINUS_HINT}`);
       }
     }
-    const isFull =
-      (state.formulas.latest.get(output.key)?.size ?? 0) >= FORMULAS_MAX.device ||
-      [...state.formulas.all()].length >= FORMULAS_MAX.site;
-    if (isFull && !state.formulas.latest.get(output.key)?.has(output.metric))
-      refuse(`The limits are ${FORMULAS_MAX.device} formulas per device and ${FORMULAS_MAX.site} per site.`);
+    const present = state.formulas.latest.get(output.key);
+    if (!present?.has(output.metric)) checkFormulaCount((present?.size ?? 0) + 1, [...state.formulas.all()].length + 1);
   }
 
   #readersOf({ key, metric }: Pick<Input, 'key' | 'metric'>): Formula[] {
@@ -205,6 +202,11 @@ export class SiteFormulas {
     const values = this.#valuesOf(formula);
     return resultOf(formula, (at) => values[at], this.#options.state.windows);
   }
+}
+
+export function checkFormulaCount(ofDevice: number, ofSite: number): void {
+  if (ofDevice > FORMULAS_MAX.device || ofSite > FORMULAS_MAX.site)
+    refuse(`The limits are ${FORMULAS_MAX.device} formulas per device and ${FORMULAS_MAX.site} per site.`);
 }
 
 /** The checks that need no device. Throws USAGE. */

@@ -112,6 +112,10 @@ function sectionOf({ config, collections }: Given): Section {
       if (fault) throw new LatticeError('USAGE', fault);
       return secret;
     },
+    checkAll(all) {
+      for (const owned of Map.groupBy(all, (secret) => idOf(secret)).values())
+        assertRoom(owned.map(({ value }) => value));
+    },
     refs: ({ device }) => (device === undefined ? [] : [{ device }]),
     write: (body, call) => call(SECRETS.set, { body }),
     remove: ({ value: _, ...body }, call) => call(SECRETS.remove, { body }),

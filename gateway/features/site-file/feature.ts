@@ -52,7 +52,11 @@ function serve(app: FastifyInstance, site: Given): void {
       const endMs = clock.monotonicMs() + WRITE_MS_MAX;
       const isOver = (): boolean => reply.raw.destroyed || clock.monotonicMs() > endMs;
       const details = { changes: steps.length, prune: body.prune };
-      return { ...result, ...(await auditedRequest(site.admin, request, details, () => write(steps, isOver))) };
+      // A record that is listed as waiting needs no further warning.
+      const waits = new Set(result.waiting.map(({ section, id }) => `${section} ${id}`));
+      const warn = ({ change, path }: Step, message: string) =>
+        waits.has(`${change.section} ${change.id}`) || warnings.push({ path, message });
+      return { ...result, ...(await auditedRequest(site.admin, request, details, () => write(steps, isOver, warn))) };
     }),
   );
 }
@@ -77,16 +81,20 @@ async function read(sections: Section[], call: Call): Promise<Records> {
 
 /**
  * A step that is refused is tried again after the others, since it may need one of them: a renamed automation can take its switch only
- * once the old one is removed. Any other failure ends the run.
+ * once the old one is removed. Any other failure ends the run. `warn` gets the warnings of a write, such as why a rule cannot fire.
  */
-async function write(steps: Step[], isOver: () => boolean): Promise<{ written: number; errors: Remark[] }> {
+async function write(
+  steps: Step[],
+  isOver: () => boolean,
+  warn: (step: Step, text: string) => void,
+): Promise<{ written: number; errors: Remark[] }> {
   let [written, left] = [0, steps];
   for (;;) {
     const refused = new Map<Step, Remark>();
     for (const step of left) {
       if (written > 0 && isOver()) return { written, errors: [] };
       try {
-        await step.run();
+        for (const text of Object(await step.run()).warnings ?? []) warn(step, text);
         written++;
       } catch (error) {
         if (!isRefusal(error)) throw error;

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
+import { parseDuration } from '../../../core/base/time/index.ts';
 import type { SiteChange } from '../../../core/operations/site-file.ts';
 import type { Section } from '../../collections/index.ts';
 
@@ -25,6 +26,22 @@ export function mapTexts(value: unknown, next: (text: string | { fromEnv: unknow
     return Object.fromEntries(entries.map(([key, each]) => [key, visit(each, [...path, key])]));
   };
   return visit(value, []);
+}
+
+const isDuration = (key: unknown): boolean => /[a-z]Ms$/.test(String(key));
+
+/** Reads `5m`, `yes` and a single name where the schema wants milliseconds, a boolean and a list. Other texts stay as they are. */
+export function asMeant({ schema }: Section, given: unknown): unknown {
+  const issues = schema.safeParse(given).error?.issues ?? [];
+  const wanted = new Map(issues.map((each) => [each.path.join('.'), each.code === 'invalid_type' && each.expected]));
+  if (wanted.size === 0) return given;
+  return mapTexts(given, (text, path) => {
+    const type = wanted.get(path.join('.'));
+    if (typeof text !== 'string') return text;
+    if (type === 'boolean') return z.stringbool().safeParse(text).data ?? text;
+    if (type === 'number' && isDuration(path.at(-1)) && parseDuration(text) >= 0) return parseDuration(text);
+    return type === 'array' ? [text] : text;
+  });
 }
 
 const defaults = new WeakMap<Section, [key: string, value: unknown][]>();
@@ -107,11 +124,12 @@ export function jsonSchemaOf(sections: readonly Section[]): Fields {
     fileSchema(sections, ({ schema, written }) => written?.schema ?? schema),
     options,
   );
-  const withReferences = (_key: string, node: { type?: unknown; description?: string } | null): unknown =>
-    node?.type === 'string' && !('const' in node)
-      ? { description: node.description, anyOf: [node, { $ref: '#/definitions/Reference' }] }
-      : node;
+  const withReferences = (key: string, node: { type?: unknown; description?: string } | null): unknown => {
+    const or = (other: object) => ({ description: node?.description, anyOf: [node, other] });
+    if (isDuration(key)) return or({ type: 'string', description: 'A duration, such as 5m.' });
+    return node?.type === 'string' && !('const' in node) ? or({ $ref: '#/definitions/Reference' }) : node;
+  };
   const all = JSON.parse(JSON.stringify(schema), withReferences);
   const { anyOf } = z.toJSONSchema(reference, options);
-  return { ...all, definitions: { ...all.definitions, Reference: { anyOf } } };
+  return { ...all, patternProperties: { '^x-': {} }, definitions: { ...all.definitions, Reference: { anyOf } } };
 }

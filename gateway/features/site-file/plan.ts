@@ -7,7 +7,7 @@ import type { Remark, SITE_FILE, SiteChange } from '../../../core/operations/sit
 import { NOBODY } from '../../../core/protocol/alerts/alert-selection.ts';
 import { isRefusal } from '../../api/index.ts';
 import type { Call, Plan, Section } from '../../collections/index.ts';
-import { changeOf, declaredIn, fileSchema, idOf, mapTexts, type Path, valueAt, variableOf } from './forms.ts';
+import { asMeant, changeOf, declaredIn, fileSchema, idOf, mapTexts, type Path, valueAt, variableOf } from './forms.ts';
 
 /** Each section's records by id, in the order in which the sections are written. */
 export type Records = Map<Section, Map<string, unknown>>;
@@ -54,7 +54,7 @@ export async function planOf(request: Output<typeof SITE_FILE.apply, 'body'>, st
     const [{ key }, placed, records] = [section, places.get(section)!, after.get(section)!];
     for (const [at, given] of [site[key] ?? []].flat().entries()) {
       const [path, count] = [section.idOf ? [key, at] : [key], errors.length];
-      const whole = withKeptSecrets(section, given, known, (field, message) =>
+      const whole = withKeptSecrets(section, asMeant(section, given), known, (field, message) =>
         errors.push({ path: [...path, ...field], message }),
       );
       const record = errors.length === count ? parse(section.schema, whole, path) : undefined;
@@ -111,6 +111,14 @@ export async function planOf(request: Output<typeof SITE_FILE.apply, 'body'>, st
         if (!isRefusal(error)) throw error;
         errors.push({ path: path ?? ['contacts'], message: reasonOf(error) });
       }
+    }
+  for (const [{ key, checkAll }, records] of after)
+    try {
+      const isDue = (steps[0] ?? removals[0]) && !errors.some(({ path }) => path[0] === key);
+      if (isDue) await checkAll?.([...records.values()], { ...given, after: recordsOf, warn() {} });
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      errors.push({ path: key in site ? [key] : [], message: reasonOf(error) });
     }
   return { errors, warnings, steps: [...steps, ...removals], after };
 }

@@ -1,3 +1,4 @@
+import { readdirSync, symlinkSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { eventually } from '../../../support/eventually.ts';
 import { type TestNode, TestSite } from '../../../support/in-process/index.ts';
@@ -100,7 +101,52 @@ users:
     ['settings: { retentionDays: 30 }\nrules: [{ name: a, when: silent }]', /--yes/],
     ['settings: { units: us }\nrules: [{ name: a, when: temperature > 41 }]', /41 needs a unit/],
     ['rules: [{ name: a, when: level > 5 cm }]', /unit of level is not known/],
+    ['rules: []\nrules: []', /unique at line 2/],
+    ['rules: [{ name: a, when: silent, forMs: soon }]', /rules.0.forMs/],
+    ['rules: [{ name: a, when: temperature > @max }]\nlabels: [{ device: d, attributes: { max: 5 cm } }]', /max of d/],
   ])('refuses %j', async (yaml, message) => expect(await refusal(yaml)).toMatch(message));
+
+  const codec = `function decodeUplink() {} // ${'x'.repeat(450_000)}`;
+  it.each([
+    ['metrics', 33, (at) => ({ device: 'd', metric: `m${at}`, formula: 'level + 1' }), /32 formulas/],
+    ['secrets', 33, (at) => ({ device: 'd', name: `KEY_${at}`, value: 'a' }), /32 secrets/],
+    ['inputs', 5, (at) => ({ topic: `t${at}/{device}`, format: 'codec', codec }), /2 MiB/],
+  ])('refuses %s that only together exceed a limit', async (key, length, record, message) => {
+    const site = { [key]: Array.from({ length }, (_, at) => record(at)) };
+    expect(await refusal(JSON.stringify(site))).toMatch(message);
+  });
+
+  it('refuses a label that an unchanged rule could not read as its limit', async () => {
+    await applied('rules: [{ name: a, when: temperature > @max }]');
+    expect(await refusal('labels: [{ device: d, attributes: { max: 5 cm } }]')).toMatch(/max of d/);
+  });
+});
+
+it('reads anchors, durations, yes and a single name as they are meant', async () => {
+  await applied(`x-usual: &usual { when: temperature > 5, forMs: 5m }
+rules:
+  - { <<: *usual, name: a, devices: bed-*, label: no, notifiesScopes: yes }
+automations: [{ name: b, between: 06:00-07:00, switch: pump, minOnMs: 90s, isPaused: no }]`);
+  const plain = `rules: [{ name: a, when: temperature > 5, forMs: 300000, devices: [bed-*], label: 'no', notifiesScopes: true }]
+automations: [{ name: b, between: ['06:00-07:00'], switch: pump, minOnMs: 90000 }]`;
+  expect((await applied(plain)).changes).toEqual([]);
+});
+
+it('says why a rule that it has written cannot fire', async () => {
+  await report(node, 'cellar', { temperature: 4 });
+  const { stderr } = await apply(node, 'rules:\n  - { name: a, when: temprature < 2, devices: [cell*] }');
+  expect(stderr).toMatch(/site.yaml:2: rules.0: No matching device reports temprature/);
+});
+
+it('follows no link out of the folder', async () => {
+  const other = folderWith(node, { 'hook.txt': 'http://127.0.0.1:9/' });
+  const folder = folderWith(node, { 'site.yaml': 'heartbeat: { url: { fromFile: hook.txt } }' });
+  symlinkSync(`${other}/hook.txt`, `${folder}/hook.txt`);
+  symlinkSync(`${other}/new.json`, `${folder}/site.schema.json`);
+  await expect(node.cli('apply', folder)).rejects.toThrow('link that leaves the folder');
+  await expect(node.cli('site export', folder)).rejects.toThrow('site.schema.json leads out of');
+  expect(readdirSync(other)).toEqual(['hook.txt']);
+  expect((await apply(node, `heartbeat: { url: { fromFile: ${other}/hook.txt } }`, '--dry-run')).code).toBe(6);
 });
 
 it('shows the difference, and tells drift by its exit code', async () => {
