@@ -256,6 +256,8 @@ const ROWS: Row[] = [
 
 /** Collections that have no record to write back, and why. */
 const EXEMPT = {
+  profile: 'the round trip of a site file writes it back',
+  consumer: 'a position in the readings, which no user declares',
   deployment: 'a rollout or a profile makes it',
   secret: 'write-only',
   'device that is put away': 'a list of names, each of which is set by its path',
