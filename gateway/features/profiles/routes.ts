@@ -10,7 +10,7 @@ import {
   typedProfileSchema,
 } from '../../../core/operations/profiles.ts';
 import { selects } from '../../../core/protocol/devices/selector.ts';
-import { mergePatch, type ShadowState } from '../../../core/protocol/index.ts';
+import { looksLikeSecret, mergePatch, type ShadowState } from '../../../core/protocol/index.ts';
 import { sentIn } from '../../../core/protocol/units/assumed.ts';
 import { actorOf, adminAccess, router } from '../../api/index.ts';
 import { writeBack } from '../../api/write-back.ts';
@@ -65,7 +65,7 @@ export function profileRoutes(app: FastifyInstance, site: Given, records: Collec
         const after = checked(known);
         if (changesPis(known, after)) assertAdmin(request);
         if (!known && (await draft.all()).size >= PROFILES_MAX) refuse(`A site may have ${PROFILES_MAX} profiles.`);
-        draft.act = { act: PROFILES.set.audit, details: { ...(after as Act['details']), ...actorOf(request) } };
+        draft.act = { act: PROFILES.set.audit, details: { ...audited(after), ...actorOf(request) } };
         return after;
       });
     for (const [metric, { formula }] of Object.entries(checked(before).metrics ?? {})) {
@@ -151,4 +151,11 @@ function nameFor(pattern: string, all: Profile[]): string {
     const name = count === 1 ? stem : `${stem}-${count}`;
     if (!all.some((each) => each.name === name)) return name;
   }
+}
+
+/** The audit log is kept for good, so it does not get a shadow setting that looks like a key. */
+function audited(profile: Profile): Act['details'] {
+  const hide = (key: string, value: unknown): unknown => (looksLikeSecret(key) ? '(hidden)' : value);
+  const shadow = profile.shadow && JSON.parse(JSON.stringify(profile.shadow, hide));
+  return { ...(profile as Act['details']), ...(shadow && { shadow }) };
 }
