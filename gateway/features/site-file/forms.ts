@@ -33,7 +33,8 @@ const isDuration = (key: unknown): boolean => /[a-z]Ms$/.test(String(key));
 /** Reads `5m`, `yes` and a single name where the schema wants milliseconds, a boolean and a list. Other texts stay as they are. */
 export function asMeant({ schema }: Section, given: unknown): unknown {
   const issues = schema.safeParse(given).error?.issues ?? [];
-  const wanted = new Map(issues.map((each) => [each.path.join('.'), each.code === 'invalid_type' && each.expected]));
+  const mistyped = issues.filter((each) => each.code === 'invalid_type');
+  const wanted = new Map(mistyped.map(({ path, expected }) => [path.join('.'), expected]));
   if (wanted.size === 0) return given;
   return mapTexts(given, (text, path) => {
     const type = wanted.get(path.join('.'));
