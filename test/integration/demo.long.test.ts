@@ -413,7 +413,7 @@ describeWithPeers('the console of a running mesh', ['chromium'], () => {
 /** Panels that are empty on a healthy mesh. */
 const OF_FAULTS = ['Unavailable sensors'];
 /** Queries for states, counters and quantities that this mesh's devices need not have. */
-const OF_OTHER_DEVICES = /"kind" = 'state'|"lattice_usage"|"quantity" = '(?!temperature|humidity)/;
+const OF_OTHER_DEVICES = /"kind" = '(state|event)'|"lattice_usage"|"quantity" = '(?!temperature|humidity)/;
 
 describe('the Grafana dashboards', () => {
   it('find data for every panel in the store of a running mesh', async () => {
