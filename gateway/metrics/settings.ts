@@ -9,6 +9,7 @@ import {
   type MetricSetting,
   metricSettingSchema,
 } from '../../core/protocol/index.ts';
+import { withConversion } from '../../core/protocol/units/assumed.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import { calibrated } from './calibration.ts';
 import { AHEAD_MS_MAX, type Period, PeriodDraft } from './period.ts';
@@ -340,6 +341,9 @@ export class MetricSettings {
       if (valid !== undefined) own.set(metric, { ...own.get(metric), [option]: valid });
     }
     for (const [metric, setting] of own) draft.cover(metric, setting);
+    // `own` gives the settings as they were typed.
+    if (hasProfiles)
+      for (const [metric, setting] of draft.settings) draft.settings.set(metric, withConversion(metric, setting));
     return draft;
   }
 }

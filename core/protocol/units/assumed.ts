@@ -4,7 +4,7 @@
  */
 import { LatticeError } from '../../base/errors/index.ts';
 import { physicalRange } from '../devices/field-kinds.ts';
-import type { MetricChange } from '../devices/metric-settings.ts';
+import type { MetricChange, MetricSetting } from '../devices/metric-settings.ts';
 import { metricIn, metricOf } from '../metrics.ts';
 import { converterOf, standardUnit } from '../payload/units.ts';
 import { type BatteryScale, isBareBattery, nextScale } from './battery-scale.ts';
@@ -82,4 +82,14 @@ export function sentIn(metric: string, given: string): Pick<MetricChange, 'scale
   const offset = convert(0) || null;
   const scale = Number((((convert(1e6) ?? 0) - (offset ?? 0)) / 1e6).toPrecision(12));
   return scale === 1 && offset === null ? { unit: known.symbol || unit, scale: null, offset } : { scale, offset };
+}
+
+/**
+ * Keeps the offset of a conversion, as from °F, when a calibration's offset was set over it. An offset that is nearer to 0 than to the
+ * conversion's is such a correction, and is added to it.
+ */
+export function withConversion(metric: string, setting: MetricSetting): MetricSetting {
+  const { sentIn: unit, offset = 0 } = setting;
+  const converted = (unit && converterOf(metric, standardUnit(unit))?.(0)) || 0;
+  return Math.abs(offset) < Math.abs(offset - converted) ? { ...setting, offset: converted + offset } : setting;
 }

@@ -116,6 +116,16 @@ it('replaces an earlier calibration by the conversion from the unit that the dev
   expect((await report('oven-1', { temperature: 50 }))['temperature']).toBeCloseTo(10);
 });
 
+it("adds a device's offset to a conversion from °F, whichever was set first", async () => {
+  await json('metric set kiln-1 temperature --offset 0.5');
+  await json('metric set kiln-* temperature --sent-in °F');
+  await json('metric set kiln-2 temperature --offset -1');
+  await json('metric set stove temperature --sent-in °F');
+  await json('metric set stove temperature --offset 2');
+  for (const [device, expected] of Object.entries({ 'kiln-1': 10.5, 'kiln-2': 9, 'kiln-3': 10, stove: 12 }))
+    expect((await report(device, { temperature: 50 }))['temperature']).toBeCloseTo(expected);
+});
+
 it('is applied from a site file, whose export then differs in nothing', async () => {
   const file = join(site.node.dataDir, 'cold.yaml');
   const metrics = '{ temperature: { max: 50 °F }, dew: { formula: "dew_point(temperature, humidity)" } }';
