@@ -63,7 +63,7 @@ async function openPi() {
           onChange() {},
         },
         meta: {},
-        uplink: { link: { publish() {} }, timestamps: { nowMs() {} } },
+        uplink: { account: {}, link: { publish() {} }, timestamps: { nowMs() {} } },
         calls: { outputs: [], offer() {} },
         shadow: { report() {}, linkUp() {} },
         intervalMs() {},
