@@ -21,6 +21,8 @@ it('selects devices for shadows, rollouts and deploy', async () => {
     ['plug', 'cold', { manufacturer: 'acme' }],
   ] as const) {
     await node.cli(`device add ${name}`);
+    // A deployment leaves its Pis to a later rollout if none is online.
+    await node.cli(`pub mesh/v1/home/${name}/availability online`);
     await node.cli(`pub mesh/v1/home/${name}/meta`, JSON.stringify({ name, ...meta }));
     await node.cli(`pub mesh/v1/home/${name}/state {"n":1}`);
     await node.cli(`device set ${name} --location ${location}`);

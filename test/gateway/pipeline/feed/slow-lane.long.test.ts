@@ -75,7 +75,7 @@ test('with a full buffer, held messages pause no publisher and hide no new readi
   const hooks = (name) => (name === 'observeUnstored' ? [{ observeUnstored }] : []);
   let fault: Error | undefined;
   await start({
-    features: { hasRules: () => true, observe() {}, with: hooks },
+    features: { hasRules: () => true, observe() {}, heldPosition: () => Infinity, with: hooks },
     prepare(readings) {
       vi.spyOn(readings, 'fault', 'get').mockImplementation(() => fault);
       const takeBatch = readings.intake.takeBatch.bind(readings.intake);
@@ -107,7 +107,7 @@ test('rules get a new reading while a long backlog is still being stored', async
   const meshClock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
   await start({
     meshClock,
-    features: { hasRules: () => true, observe() {}, with: hooks },
+    features: { hasRules: () => true, observe() {}, heldPosition: () => Infinity, with: hooks },
     async request(request) {
       if (request.skipsBacklog && origin.messages.length === 3_500)
         origin.publish([{ temperature: 9 }], { device: 'freezer' });
